@@ -20,8 +20,6 @@ def find_why_the_station_was_silent(test, page, mount, password):
     """A job of test_jobs.py. `mount` must have no source, playlists or fallback, and `password` is its own."""
     encoder = test.cluster.send_tone(mount, password)
     support.eventually("the source is on air", lambda: kinds(test.cluster, mount)[-1:] == ["encoder"])
-    # Audio is due only on a mount that the alerts have seen on air, and they poll.
-    time.sleep(6)
     test.cluster.stop(encoder)
     support.eventually("the outage is noted", lambda: kinds(test.cluster, mount)[-1:] == ["off_air"])
     open_timeline(page, mount)

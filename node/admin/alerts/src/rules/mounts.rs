@@ -105,7 +105,7 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
         let affected = [name.clone()].into_iter().chain(outputs.remove(name).unwrap_or_default()).collect();
         let observed =
             Observed { name, mount, sound: sound(view, name, &now), playing: now, airtime, is_booked, affected };
-        observed.remember(facts, memory);
+        observed.remember(facts, &logs, memory);
         let is_input_off = || {
             let input = input_of(name).and_then(|input| Some(playing(view, &logs, input, mounts.get(input)?)));
             input.is_some_and(|input| input.kind == Kind::Nothing)
@@ -148,12 +148,14 @@ fn inherit_outages(view: &ClusterView, states: &mut BTreeMap<MountName, MountSta
 }
 
 impl Observed<'_> {
-    fn remember(&self, facts: &Facts<'_>, memory: &mut Memory) {
+    fn remember(&self, facts: &Facts<'_>, logs: &LogHolders<'_>, memory: &mut Memory) {
         let is_playing = !matches!(self.playing.kind, Kind::Nothing | Kind::Fallback);
-        // The view also knows of audio that ended before there was an alert, and so before the memory began.
+        // The view also knows of audio that ended before there was an alert, and so before the memory began. A
+        // source that came and went between two polls has left only its frames.
+        let has_frames = || logs.of_mount(self.name).iter().any(|(_, log)| log.epoch > 0);
         let has_played = !memory.aired.contains_key(self.name)
             && self.playing.kind == Kind::Nothing
-            && self.playing.since_ms.is_some()
+            && (self.playing.since_ms.is_some() || has_frames())
             && !self.has_schedule();
         if !(is_playing || has_played || self.is_booked) {
             return;

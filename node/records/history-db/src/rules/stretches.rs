@@ -149,6 +149,14 @@ fn append(all: &mut Vec<Stretch>, next: Stretch) {
 fn settle_gaps(stretches: Vec<Stretch>) -> Vec<Stretch> {
     let (mut all, mut rest) = (Vec::<Stretch>::new(), stretches.into_iter().peekable());
     while let Some(stretch) = rest.next() {
+        // After a mount's first, short broadcast, the witnesses need a moment to learn that audio is due.
+        let is_late_note = stretch.on_air == OnAir::Idle
+            && length_ms(&stretch) <= NOTE_LAG_MS
+            && all.last().is_some_and(|last| last.on_air.has_audio());
+        if let Some(next) = rest.peek_mut().filter(|next| is_late_note && next.on_air.is_outage()) {
+            next.period.start = stretch.period.start;
+            continue;
+        }
         if is_unexplained(&stretch) {
             let is_noticed = |next: &&mut Stretch| next.on_air.is_outage() || next.on_air == OnAir::Idle;
             if let Some(next) = rest.peek_mut().filter(is_noticed).filter(|_| length_ms(&stretch) <= NOTICED_WITHIN_MS)

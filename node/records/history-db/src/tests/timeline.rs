@@ -163,3 +163,10 @@ fn start_of_a_new_mount_is_no_outage() {
     let log = log([note("outage", "starting", T0, 2 * SECOND), session("relay", "", T0 + 2 * SECOND, HOUR)], HOUR);
     assert_eq!((outline(&log), log.total.share()), (vec![(OnAir::Relay, 2)], Some(1.0)));
 }
+
+#[test]
+fn outage_after_a_short_first_broadcast_begins_when_the_source_left() {
+    let outage = note("outage", "no source is connected", T0 + 3 * SECOND, HOUR);
+    let log = log([note("idle", "", T0, 3 * SECOND), show("anna", T0, SECOND), outage], HOUR);
+    assert_eq!(outline(&log), [(OnAir::Dj, 0), (OnAir::OffAir, 1)]);
+}

@@ -21,6 +21,18 @@ fn outage_and_its_cause_are_observed_without_any_alert() {
 }
 
 #[test]
+fn outage_follows_a_source_that_no_poll_saw() {
+    let mut simulation = Simulation::new(1);
+    let kind = |simulation: &Simulation| simulation.nodes[&1].monitor.observation.mounts[&name("/b")].kind;
+    simulation.example.mount("/b");
+    simulation.run(2);
+    assert_eq!(kind(&simulation), NoteKind::Idle);
+    simulation.example.log("/b", 1, 1, 1).live = false;
+    simulation.run(2);
+    assert_eq!(kind(&simulation), NoteKind::Outage);
+}
+
+#[test]
 fn next_node_replaces_a_dead_witness() {
     let mut simulation = Simulation::new(5);
     assert_eq!((state(&simulation, 3).is_some(), state(&simulation, 4)), (true, None));
