@@ -27,13 +27,19 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], style: OutputStyle) -> String {
     if djs.is_empty() {
         return format!("This mount has no DJs. To add one: radioctl dj create {} NAME\n", shell::quote(mount));
     }
-    let columns =
-        [("DJ", Column::Text), ("PRIORITY", Column::Number), ("SCHEDULE", Column::Text), ("ON AIR", Column::Text)];
+    let columns = [
+        ("DJ", Column::Text),
+        ("PRIORITY", Column::Number),
+        ("SCHEDULE", Column::Text),
+        ("ON AIR", Column::Text),
+        ("LIBRARY", Column::Text),
+    ];
     let row = |dj: &DjInfo| {
         let times = times(dj);
         let times = if times.is_empty() { "always" } else { times.trim() };
         let on_air = if dj.on_air { "yes" } else { "" };
-        vec![dj.name.clone(), dj.priority.to_string(), times.to_owned(), on_air.to_owned()]
+        let library = if dj.to_settings().library == Some(true) { "yes" } else { "" };
+        vec![dj.name.clone(), dj.priority.to_string(), times.to_owned(), on_air.to_owned(), library.to_owned()]
     };
     table(style, &columns, djs.iter().map(row).collect())
 }
@@ -49,16 +55,19 @@ fn times(dj: &DjInfo) -> String {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::DjSettings;
+
     use super::*;
 
     #[test]
-    fn list_shows_priority_and_schedule() {
+    fn list_shows_priority_schedule_and_library() {
         let anna = DjInfo { name: "anna".into(), priority: 10, on_air: true, ..DjInfo::default() };
-        let ben = DjInfo { name: "ben".into(), until_ms: Some(1_795_892_430_000), ..DjInfo::default() };
+        let settings = DjSettings { until_ms: Some(1_795_892_430_000), library: Some(true), ..DjSettings::default() };
+        let ben = DjInfo::new("ben".into(), settings);
         insta::assert_snapshot!(djs("/a", &[anna, ben], OutputStyle::default()), @r"
-        DJ    PRIORITY  SCHEDULE                    ON AIR
+        DJ    PRIORITY  SCHEDULE                    ON AIR  LIBRARY
         anna        10  always                      yes
-        ben          0  until 2026-11-28T19:00:30Z
+        ben          0  until 2026-11-28T19:00:30Z          yes
         ");
         assert!(djs("/a", &[], OutputStyle::default()).contains("dj create /a NAME"));
     }
