@@ -23,7 +23,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
 const IDS_PER_CALL: usize = 20_000;
 
 pub(crate) const HELP: &str = "\
-An ITEM is an id from bin list, a name, a folder of tracks, or a kind: tracks, playlists, shows, djs or mounts.
+An ITEM is an id from bin list, a name, a folder of tracks, or a kind: tracks, playlists, shows, episodes, djs or mounts.
 KIND:NAME limits a name to one kind, as in show:Jazz.";
 
 /// Subcommands of `bin`.

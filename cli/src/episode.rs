@@ -14,6 +14,7 @@ use serde_json::json;
 
 use self::details::Details;
 use crate::{
+    bin::Purge,
     command::{Connection, Outcome, Session},
     duration::parse_position_ms,
     error::{CliError, Effect},
@@ -60,10 +61,12 @@ pub(crate) enum EpisodeCommand {
         #[arg(long, conflicts_with = "cover")]
         no_cover: bool,
     },
-    /// Delete an uploaded episode for good
+    /// Move an uploaded episode to the bin
     Delete {
         #[command(flatten)]
         name: EpisodeName,
+        #[command(flatten)]
+        purge: Purge,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -161,7 +164,7 @@ impl Session {
             EpisodeCommand::Get { name, untrimmed } => self.get_episode(name, *untrimmed).await,
             EpisodeCommand::Add { show, file, details } => self.add_episode(show, file, details).await,
             EpisodeCommand::Edit { name, details, no_cover } => self.describe_episode(name, details, *no_cover).await,
-            EpisodeCommand::Delete { name, yes } => self.delete_episode(name, *yes).await,
+            EpisodeCommand::Delete { name, purge, yes } => self.delete_episode(name, *purge, *yes).await,
             EpisodeCommand::Trim { name, start, end, undo } => {
                 let [trim_start_ms, trim_end_ms] = [start, end].map(|ms| ms.or(undo.then_some(0)));
                 let session = Self { timeout: self.timeout.max(TRIM_TIMEOUT), ..self.clone() };

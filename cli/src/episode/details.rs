@@ -13,6 +13,7 @@ use tokio::io::AsyncReadExt;
 
 use super::{EpisodeName, Episodes, describe};
 use crate::{
+    bin::Purge,
     calendar::{check_future, is_local},
     command::{Outcome, Session},
     confirm,
@@ -127,20 +128,23 @@ impl Session {
         Ok(self.one_episode(&self.with_cover(&what, episode, cover.or(no_cover.then(Bytes::new))).await?, &[]))
     }
 
-    pub(super) async fn delete_episode(&self, name: &EpisodeName, yes: bool) -> Result<Outcome, CliError> {
+    pub(super) async fn delete_episode(
+        &self,
+        name: &EpisodeName,
+        purge: Purge,
+        yes: bool,
+    ) -> Result<Outcome, CliError> {
         let (what, found) = (describe("delete", &name.parts()), self.find_episode("delete", name).await?);
         let title = sanitize::line(&found.title);
         // The node rejects the deletion of any other episode, and gives the reason.
         if found.source == "upload" {
-            confirm::ask(
-                what.clone(),
-                &format!("Delete the episode {title} with its audio? This cannot be undone."),
-                yes,
-            )?;
+            confirm::ask(what.clone(), &format!("Delete the episode {title} with its audio?{}", purge.warning()), yes)?;
         }
         let request = DeleteEpisodeRequest { mount: found.mount, show: found.show_id, episode: found.id };
         let call = async |mut client: Episodes| client.delete_episode(request).await;
-        let deleted = self.call(&what, Effect::Changes, call).await?;
-        Ok(self.format_outcome(|| format!("Deleted the episode {title}.\n"), || json!({"deleted": deleted})))
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        let undo = self.after_deletion(&reply.bin_ids, purge).await?;
+        Ok(self
+            .format_outcome(|| format!("Deleted the episode {title}.\n{undo}"), || json!({"deleted": reply.deleted})))
     }
 }

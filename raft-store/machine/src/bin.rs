@@ -1,4 +1,5 @@
-//! The bin, which keeps deleted tracks, playlists, shows, DJs and mounts until they are restored or expire.
+//! The bin, which keeps deleted tracks, playlists, shows, uploaded episodes, DJs and mounts until they are restored or
+//! expire.
 //!
 //! From [`crate::Level::NINTH`] on, `apply` moves everything that a client deletes below `autoradio/cluster/bin/`. No
 //! other code looks there for a mount or a login, so an item in the bin gives no access.
@@ -15,7 +16,7 @@ use serde::Deserialize;
 
 pub use self::{
     command::{BinWrite, RestoredMount},
-    item::{DjItem, Item, MountItem, ShowItem},
+    item::{DjItem, EpisodeItem, Item, MountItem, ShowItem},
 };
 use crate::{
     SharedMap, UniqueId,
@@ -99,9 +100,17 @@ impl Bin {
         };
     }
 
-    /// The playlists, shows, DJs and mounts. There are usually far fewer of them than of tracks.
+    /// The playlists, shows, episodes, DJs and mounts. There are usually far fewer of them than of tracks.
     pub fn except_tracks(&self) -> impl Iterator<Item = (BinId, &Item)> {
         self.entries.range(..BinId::FIRST_TRACK).map(|(id, entry)| (*id, &entry.item))
+    }
+
+    /// The uploaded episodes that were deleted one by one.
+    pub fn episodes(&self) -> impl Iterator<Item = (BinId, &EpisodeItem)> {
+        self.except_tracks().filter_map(|(id, item)| match item {
+            Item::Episode(item) => Some((id, &**item)),
+            _ => None,
+        })
     }
 
     /// The entries of one track.

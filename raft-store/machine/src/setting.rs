@@ -285,7 +285,7 @@ impl Setting {
             Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's is used, or else Amazon S3",
             Self::RtmpPort => "Port on which every server accepts RTMP and RTMPS encoders such as OBS, usually 1935",
             Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each server",
-            Self::BinRetention => "How long deleted tracks, playlists, shows, DJs and mounts stay in the bin",
+            Self::BinRetention => "How long deleted tracks, playlists, shows, episodes, DJs and mounts stay in the bin",
             Self::BackupKeep => "How many runs a backup keeps: the last ones, and the last of each day, week and month",
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
             Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",

@@ -59,6 +59,7 @@ fn is_for_operator(catalog: &Catalog, entry: &BinEntry, operator: &str) -> bool 
             Item::Track { .. } | Item::Playlist { .. } => true,
             Item::Dj(item) => is_present(item.mount_id),
             Item::Show(item) => is_present(item.mount_id),
+            Item::Episode(item) => is_present(item.key.mount),
             Item::Mount(_) => false,
         }
 }
@@ -94,18 +95,19 @@ fn skip_earlier_versions(catalog: &Catalog, items: &mut [Candidate], is_by_id: &
 /// Tells which of the restored items have returned without their audio. `before` still has them in its bin.
 async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candidate]) -> Result<(), Status> {
     let (catalog, restored) = (before.clone(), items.iter().filter(|it| it.state == State::Restored));
-    let (mut by_track, mut by_show) = (BTreeMap::new(), BTreeMap::new());
+    let (mut by_track, mut by_show, mut by_episode) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for item in restored {
         match &item.content {
             Content::Item(Item::Track { id, track }) => drop(by_track.insert(track.audio(*id), item.bin_id)),
             Content::Item(Item::Show(it)) => drop(by_show.insert(it.show.id, item.bin_id)),
             Content::Item(Item::Mount(it)) => by_show.extend(it.mount.shows.iter().map(|show| (show.id, item.bin_id))),
+            Content::Episode(key, _) => drop(by_episode.insert(*key, item.bin_id)),
             _ => {}
         }
     }
     let entry_of = |it: &autoradio_library::NeededAudio| match it.used_by {
         AudioUse::Track => by_track.get(&it.audio),
-        AudioUse::Episode(key) | AudioUse::Upload(key) => by_show.get(&key.show),
+        AudioUse::Episode(key) | AudioUse::Upload(key) => by_episode.get(&key).or(by_show.get(&key.show)),
     };
     let mut needed = compute(move || Ok(audio_in_bin(&catalog))).await?;
     needed.retain(|it| entry_of(it).is_some());

@@ -6,7 +6,7 @@ use autoradio_files::rules::deletion::Rule;
 use autoradio_machine::{
     Catalog, Setting,
     bin::{BinId, BinWrite, ENTRIES_MAX, Item},
-    library::{AudioId, LibraryWrite},
+    library::{AudioId, Clip, LibraryWrite},
 };
 use autoradio_placement::settings::ClusterSettings;
 
@@ -15,7 +15,7 @@ use crate::{
     retention::{Collection, collections},
 };
 
-/// The most entries, episodes or uploads in one command. An episode has up to two clips, which have keys of their own.
+/// The most entries, episodes or uploads in one command. An episode has up to three clips, which have keys of their own.
 const ITEMS_PER_WRITE: usize = LibraryWrite::ENTRIES_MAX / 6;
 
 /// The setting in the ledger of the deletion guard.
@@ -42,6 +42,7 @@ pub fn expired(catalog: &Catalog, deleted_by_ms: Option<u64>) -> BTreeSet<BinId>
 pub fn sizes(catalog: &Catalog) -> BTreeMap<BinId, u64> {
     let tracks = catalog.bin.entries.iter().filter_map(|(id, entry)| match &entry.item {
         Item::Track { track, .. } => Some((*id, track.bytes)),
+        Item::Episode(item) => Some((*id, item.episode.clips().map(|clip| clip.track.bytes).sum::<u64>())),
         _ => None,
     });
     let mut sizes = BTreeMap::from_iter(tracks);
@@ -80,5 +81,16 @@ pub fn next_removal(catalog: &Catalog, ids: &BTreeSet<BinId>, from_ms: u64) -> O
         let write = release_cover(write, catalog, track.cover_audio(*id), present, &batch, from_ms);
         if is_in_use(&track.audio(*id)) { write } else { write.discard(track.audio(*id), Some(from_ms)) }
     });
+    let write = released_clips(catalog, &batch).into_iter().fold(write, |write, it| write.discard(it, Some(from_ms)));
     Some(BinWrite::new(write, None, &batch))
+}
+
+/// The audio that only the episodes among these entries have. A backup may have brought the same episode back.
+fn released_clips(catalog: &Catalog, leaving: &[BinId]) -> BTreeSet<AudioId> {
+    let (gone, staying): (Vec<_>, Vec<_>) = catalog.bin.episodes().partition(|(id, _)| leaving.contains(id));
+    let present = gone.iter().filter_map(|(_, item)| catalog.library.episodes.get(&item.key));
+    let kept = staying.iter().map(|(_, item)| &item.episode).chain(present);
+    let kept = BTreeSet::from_iter(kept.flat_map(|episode| episode.clips()).map(Clip::audio));
+    let all = gone.iter().flat_map(|(_, item)| item.episode.clips()).map(Clip::audio);
+    all.filter(|audio| !kept.contains(audio)).collect()
 }

@@ -34,8 +34,8 @@ impl Kind for Tracks {
         let tracks = tracks.chain(group_starts().filter_map(|first| bin.track_from(first)));
         // Audio that is being stored is listed as discarded.
         let unexpired = library.discarded.iter().filter(|(_, ms)| **ms > now_ms).map(|(audio, _)| audio.track);
-        let starts: BTreeSet<_> =
-            tracks.chain(library.clips().map(|it| it.id)).chain(unexpired).map(group_start).collect();
+        let clips = library.clips().chain(bin.episodes().flat_map(|(_, item)| item.episode.clips()));
+        let starts: BTreeSet<_> = tracks.chain(clips.map(|it| it.id)).chain(unexpired).map(group_start).collect();
         starts.into_iter().map(group_of).collect()
     }
 

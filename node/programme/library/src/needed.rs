@@ -71,7 +71,10 @@ pub fn audio_in_bin(catalog: &Catalog) -> Vec<NeededAudio> {
         Item::Track { id, track } => Some(NeededAudio::of_track(*id, track)),
         _ => None,
     });
-    with_broadcasts(tracks.collect(), catalog, |collection| collection.owner.is_none() && !collection.in_bin.is_empty())
+    let episodes = catalog.bin.episodes().flat_map(|(_, item)| {
+        item.episode.clips().map(move |clip| NeededAudio::of_clip(clip, AudioUse::Episode(item.key)))
+    });
+    with_broadcasts(tracks.chain(episodes).collect(), catalog, |it| it.owner.is_none() && !it.in_bin.is_empty())
 }
 
 /// Adds the episodes and uploads of some shows.
@@ -103,5 +106,6 @@ pub fn referenced_audio(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
         Item::Track { id, track } => track.cover_audio(*id),
         _ => None,
     });
-    tracks.chain(catalog.library.clips().map(Clip::audio)).chain(deleted).chain(covers).chain(deleted_covers)
+    let clips = catalog.library.clips().chain(catalog.bin.episodes().flat_map(|(_, item)| item.episode.clips()));
+    tracks.chain(clips.map(Clip::audio)).chain(deleted).chain(covers).chain(deleted_covers)
 }

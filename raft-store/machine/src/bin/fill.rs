@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::BinId;
 use crate::{
-    Caller, Level, MOUNTS_PREFIX, Machine, MountName, UniqueId,
-    library::{self, AudioId, LibraryKey},
+    Caller, Level, MOUNTS_PREFIX, Machine, MountName, Span, UniqueId,
+    library::{self, AudioId, BroadcastKey, LibraryKey, TrackId},
     listening::ListeningKey,
     values,
 };
@@ -41,6 +41,8 @@ impl Machine {
                 accounts.entry(mount).or_default().extend(deleted().map(|account| (name, account)));
             } else if let Some(LibraryKey::Playlist(name)) = LibraryKey::of(key) {
                 others.extend(deleted().map(|playlist| json!({"playlist": {"name": name, "playlist": playlist}})));
+            } else if let Some(LibraryKey::Episode(broadcast)) = LibraryKey::of(key) {
+                others.extend(deleted().and_then(|episode| self.deleted_episode(&broadcast, &episode)));
             } else if let Some(LibraryKey::Track(id)) = LibraryKey::of(key)
                 && let Some(track) = self.committed_json(key)
                 && let Some(added_ms) = track["added_ms"].as_u64()
@@ -65,8 +67,36 @@ impl Machine {
     fn has_left_track(&self, key: &Bytes, audio: AudioId) -> bool {
         let Some(now) = self.store.get(key) else { return true };
         let now: Value = serde_json::from_slice(now.value).unwrap_or_default();
-        let discarded = [library::PREFIX, &LibraryKey::Discarded(audio).name()].concat();
-        now["added_ms"].as_u64() != Some(audio.added_ms) && self.store.get(discarded.as_bytes()).is_none()
+        now["added_ms"].as_u64() != Some(audio.added_ms) && self.is_kept(audio)
+    }
+
+    fn is_kept(&self, audio: AudioId) -> bool {
+        self.store.get([library::PREFIX, &LibraryKey::Discarded(audio).name()].concat().as_bytes()).is_none()
+    }
+
+    /// The item of an uploaded episode whose audio is kept, and whose show exists.
+    fn deleted_episode(&self, key: &BroadcastKey, episode: &Value) -> Option<Value> {
+        let clip = &episode["untrimmed"];
+        let track = TrackId::deserialize(&clip["id"]).ok()?;
+        if episode["upload_id"].is_null()
+            || !self.is_kept(AudioId { track, added_ms: clip["track"]["added_ms"].as_u64()? })
+        {
+            return None;
+        }
+        let is_id = |value: &Value, id: UniqueId| UniqueId::deserialize(value).is_ok_and(|it| it == id);
+        // `0` is the byte after `/`.
+        let (start, end) = (format!("{MOUNTS_PREFIX}/"), format!("{MOUNTS_PREFIX}0"));
+        let pairs = self.store.newest(Span { start: start.as_bytes(), end: end.as_bytes() });
+        let mut names = pairs.filter_map(|pair| MountName::from_key(MOUNTS_PREFIX, pair.key).ok());
+        let name = names.find(|name| {
+            let own = &self.committed_identity(name)["own"];
+            is_id(&own["id"], key.mount)
+                || own["earlier"].as_array().into_iter().flatten().any(|id| is_id(id, key.mount))
+        })?;
+        let mount = self.committed_json(&name.key())?;
+        let show = mount["shows"].as_array()?.iter().find(|show| is_id(&show["id"], key.show))?;
+        let label = format!("{}/{}", show["name"].as_str()?, key.episode_id());
+        Some(json!({"episode": {"mount": name, "name": label, "key": key.to_string(), "episode": episode}}))
     }
 
     fn committed_json(&self, key: &Bytes) -> Option<Value> {

@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de::Error};
 
 use crate::{
     Catalog, Dj, Identity, ListenerAccount, Mount, MountIdentity, MountName, UniqueId,
-    library::{Playlist, PlaylistName, Track, TrackId},
+    library::{BroadcastKey, Episode, Playlist, PlaylistName, Track, TrackId},
     show::Show,
 };
 
@@ -34,6 +34,8 @@ pub enum Item {
     Dj(Arc<DjItem>),
     /// A show. Its episodes stay in the library's index, where only the show gives access to them.
     Show(Arc<ShowItem>),
+    /// An uploaded episode.
+    Episode(Arc<EpisodeItem>),
 }
 
 /// See [`Item::Mount`].
@@ -81,6 +83,24 @@ pub struct ShowItem {
     pub dj_ids: BTreeMap<String, UniqueId>,
 }
 
+/// See [`Item::Episode`].
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct EpisodeItem {
+    /// The path of its mount.
+    pub mount: MountName,
+    /// Its show's name, a slash and its id.
+    pub name: String,
+    /// Its key in the library's index.
+    #[serde(deserialize_with = "broadcast_key")]
+    pub key: BroadcastKey,
+    /// Its entry there.
+    pub episode: Arc<Episode>,
+}
+
+fn broadcast_key<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BroadcastKey, D::Error> {
+    String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+}
+
 impl Item {
     /// The mount whose operators may see and restore the item. `None` for shared music.
     #[must_use]
@@ -91,6 +111,7 @@ impl Item {
             Self::Mount(item) => Some(&item.name),
             Self::Dj(item) => Some(&item.mount),
             Self::Show(item) => Some(&item.mount),
+            Self::Episode(item) => Some(&item.mount),
         }
     }
 
@@ -102,7 +123,7 @@ impl Item {
             Self::Mount(item) => {
                 item.mount.show(show).is_some() && item.identity.as_ref().is_none_or(|it| it.own.owns(mount))
             }
-            Self::Track { .. } | Self::Playlist { .. } | Self::Dj(_) => false,
+            Self::Track { .. } | Self::Playlist { .. } | Self::Dj(_) | Self::Episode(_) => false,
         }
     }
 

@@ -92,6 +92,12 @@ impl LibraryWrite {
         self.with(&LibraryKey::Episode(key), new).replace_clips(old_clips, new_clips, from_ms)
     }
 
+    /// Also deletes an uploaded episode, and keeps its audio for the bin.
+    #[must_use]
+    pub fn move_episode_to_bin(self, key: BroadcastKey) -> Self {
+        self.with(&LibraryKey::Episode(key), None::<&Episode>)
+    }
+
     /// Like [`Self::episode`], for the file that was uploaded for a broadcast.
     #[must_use]
     pub fn upload(self, key: BroadcastKey, old: Option<&Clip>, new: Option<&Clip>, from_ms: u64) -> Self {

@@ -136,3 +136,31 @@ fn every_version_fills_the_bin_the_same() {
     lines.extend(run.machine.audit().take(added).map(|it| format!("{} | {}", it.action, it.target)));
     insta::assert_snapshot!(lines.join("\n"));
 }
+
+#[test]
+fn uploaded_episode_enters_the_bin_unless_its_audio_is_discarded() {
+    let mut run = at_level(Level::NINTH);
+    let (show, published) = (UniqueId(0xa1), "2027-01-05T20:00".parse().unwrap());
+    let key = run.machine.catalog().key_for_upload(&name(), show, published).unwrap();
+    let track = Track { paths: vec!["a.mp3".into()], bytes: 9, added_ms: 1_000, ..Track::default() };
+    let episode =
+        Episode { upload_id: Some(UniqueId(1)), untrimmed: Clip { id: TrackId(7), track }, ..Episode::default() };
+    let start = || LibraryWrite::new(None, 1_000);
+    for write in [
+        start().episode(key, None, Some(&episode), 0),
+        start().episode(key, Some(&episode), None, 5),
+        start().episode(key, None, Some(&episode), 0),
+        start().move_episode_to_bin(key),
+    ] {
+        as_user(&mut run, "root", Command::Library(write));
+    }
+    let expected = EpisodeItem { mount: name(), name: "Jazz/20270105-200001".into(), key, episode: episode.into() };
+    assert_eq!(Vec::from_iter(entries(&run).into_iter().map(|(_, item)| item)), [Item::Episode(expected.into())]);
+    assert_ne!(run.machine.catalog().key_for_upload(&name(), show, published), Some(key));
+    // Stored entries must stay readable.
+    let stored = run.machine.range(&crate::get("autoradio/cluster/bin/", "autoradio/cluster/bin0")).unwrap().kvs;
+    let entry: serde_json::Value = serde_json::from_slice(&stored[0].value).unwrap();
+    let key = format!("{}/00000000000000a1/20270105-200001", key.mount);
+    let item = json!({"mount": "/dj/a", "name": "Jazz/20270105-200001", "key": key, "episode": entry["item"]["episode"]["episode"]});
+    assert_eq!(entry["item"], json!({"episode": item}));
+}

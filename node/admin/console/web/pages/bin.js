@@ -1,4 +1,4 @@
-// The bin, which keeps deleted tracks, playlists, shows, DJs and mounts.
+// The bin, which keeps deleted tracks, playlists, shows, uploaded episodes, DJs and mounts.
 
 import { api } from "../lib/api.js";
 import { formDialog } from "../lib/dialog.js";
@@ -62,7 +62,7 @@ export default async function render(page) {
     empty: emptyState({
       icon: "trash",
       title: "The bin is empty",
-      text: "Deleted tracks, playlists, shows, DJs and mounts appear here.",
+      text: "Deleted tracks, playlists, shows, episodes, DJs and mounts appear here.",
     }),
   });
   await bin.refresh();

@@ -6,12 +6,12 @@ mod uploaded;
 
 use autoradio_episodes::{Edit, Editor};
 use autoradio_library::{LibraryError, Receiver, Upload, UploadState, retention::keep_ms};
-use autoradio_machine::{Dj, library::Track};
+use autoradio_machine::{Dj, bin::Item, library::Track};
 use autoradio_proto::{
     admin::{
-        DeleteEpisodeRequest, DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply,
-        ListEpisodesRequest, ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest,
-        SetEpisodeCoverRequest, UploadInfo, UploadShowAudioReply, UploadShowAudioRequest,
+        DeleteEpisodeReply, DeleteEpisodeRequest, DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo,
+        ListEpisodesReply, ListEpisodesRequest, ListUploadsReply, ListUploadsRequest, ReadShowAudioReply,
+        ReadShowAudioRequest, SetEpisodeCoverRequest, UploadInfo, UploadShowAudioReply, UploadShowAudioRequest,
         episodes_server::{Episodes, EpisodesServer},
     },
     failure,
@@ -243,13 +243,19 @@ impl Episodes for AdminService {
         changed(scope, &editor).map(Response::new)
     }
 
-    async fn delete_episode(&self, request: Request<DeleteEpisodeRequest>) -> Result<Response<EpisodeInfo>, Status> {
+    async fn delete_episode(
+        &self,
+        request: Request<DeleteEpisodeRequest>,
+    ) -> Result<Response<DeleteEpisodeReply>, Status> {
         let (scope, request) = (Scope::new(self, Caller::of(&request)).await?, request.into_inner());
         let target = scope.permitted(&request.mount, &request.show).await?;
         let editor = episode_editor(target, &request.episode, "deletion").await?;
-        let deleted = describe::episode(target, target.episode(editor.regular_start)?);
+        let (key, episode) = target.episode(editor.regular_start)?;
+        let deleted = Some(describe::episode(target, (key, episode)));
         editor.delete().await.map_err(|error| from_library(&error))?;
-        Ok(Response::new(deleted))
+        let is_it = |item: &Item| matches!(item, Item::Episode(it) if it.key == key);
+        let bin_ids = crate::bin::ids_since(&scope.context.raft, &scope.catalog, is_it);
+        Ok(Response::new(DeleteEpisodeReply { deleted, bin_ids }))
     }
 
     async fn upload_show_audio(

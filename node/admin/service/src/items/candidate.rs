@@ -118,6 +118,10 @@ impl Candidate {
             Item::Mount(it) => (Kind::Mount, it.name.to_string()),
             Item::Dj(it) => (Kind::Dj, it.name.clone()),
             Item::Show(it) => (Kind::Show, it.show.name.clone()),
+            Item::Episode(it) => {
+                let content = Content::Episode(it.key, it.episode.clone());
+                return Self { mount: Some(it.mount.clone()), ..Self::new(Kind::Episode, &it.name, content) };
+            }
         };
         Self {
             mount: item.owner().cloned().filter(|_| kind != Kind::Mount),

@@ -10,7 +10,7 @@ use autoradio_machine::{
     Catalog, Command, Level, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Response, TxnRequest,
     UniqueId,
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
-    library::{Download, Library, LibraryWrite, Track},
+    library::{BroadcastKey, Download, Episode, Library, LibraryWrite, Track},
 };
 use autoradio_placement::{ClusterView, alias};
 use autoradio_proto::admin::PutFileRequest;
@@ -468,9 +468,18 @@ impl Restorer {
     }
 }
 
+fn guid_of(key: &BroadcastKey, episode: &Episode) -> String {
+    episode.guid_in(key.show, &key.episode_id())
+}
+
+/// Whether an episode of the show has the guid that was set for this one. Podcast apps would show only one of them.
+fn has_guid(catalog: &Catalog, mount: &MountName, key: &BroadcastKey, episode: &Episode) -> bool {
+    !episode.guid.is_empty() && catalog.episode_with_guid(mount, key.show, &episode.guid).is_some()
+}
+
 fn plan_broadcasts(catalog: &Catalog, items: &[&mut Candidate], now_ms: u64) -> (Option<Command>, Vec<Outcome>) {
     let (library, mut write) = (&catalog.library, LibraryWrite::new(items[0].mount.clone(), catalog.revision));
-    let mut outcomes = Vec::new();
+    let (mut outcomes, mut guids) = (Vec::new(), BTreeSet::new());
     for item in items {
         let (Content::Episode(key, _) | Content::Upload(key, _)) = &item.content else { continue };
         let mount = item.mount.as_ref().filter(|name| catalog.owns_broadcast(name, key));
@@ -484,6 +493,11 @@ fn plan_broadcasts(catalog: &Catalog, items: &[&mut Candidate], now_ms: u64) -> 
                 Some(present) => existing(present == episode, "the show has this episode in another form"),
                 None if kept_until_ms(catalog, owner, (key, episode), now_ms).is_some_and(|ms| ms <= now_ms) => {
                     (State::Skipped, "it has expired; first let the show's episodes expire later".into())
+                }
+                None if has_guid(catalog, owner.0, key, episode)
+                    || !guids.insert((key.show, guid_of(key, episode))) =>
+                {
+                    (State::Skipped, "another episode has its guid; delete that one first".into())
                 }
                 None => {
                     write = write.episode(*key, None, Some(episode), 0);

@@ -34,7 +34,7 @@ pub(super) fn lacking(catalog: &Catalog, item: &Item, has_file: impl Fn(&FileNam
                 .chain((count > 0).then(|| plural(count, "deleted track")))
                 .collect()
         }
-        Item::Track { .. } | Item::Dj(_) => Vec::new(),
+        Item::Track { .. } | Item::Dj(_) | Item::Episode(_) => Vec::new(),
     };
     let mut seen = BTreeSet::new();
     lacking.retain(|it| seen.insert(it.clone()));

@@ -74,10 +74,10 @@ impl Editor {
         })
     }
 
-    /// Deletes an uploaded episode. The episode of a broadcast would be built again.
+    /// Moves an uploaded episode to the bin. The episode of a broadcast would be built again.
     pub fn delete(&self) -> BoxFuture<'_, Result<(), LibraryError>> {
-        Box::pin(self.write(|catalog, write, now_ms| match self.episode(catalog) {
-            Some((key, old)) if old.is_uploaded() => Ok(write.episode(key, Some(old), None, now_ms + UNDO_MS)),
+        Box::pin(self.write(|catalog, write, _| match self.episode(catalog) {
+            Some((key, old)) if old.is_uploaded() => Ok(write.move_episode_to_bin(key)),
             Some(_) => Err("the episode of a broadcast expires by itself; withdraw it instead".into()),
             None => Ok(write),
         }))

@@ -78,10 +78,13 @@ impl Catalog {
     }
 
     /// A free key for an uploaded episode, from the local time of its publication on. No broadcast can get that key.
+    /// An episode in the bin keeps its key, so that it can return.
     #[must_use]
     pub fn key_for_upload(&self, mount: &MountName, show: UniqueId, published: DateTime) -> Option<BroadcastKey> {
         let first = published.with().subsec_nanosecond(0).build().ok()?;
-        let is_free = |start: &DateTime| start.second() != 0 && self.episode(mount, show, *start).is_none();
+        let is_in_bin = |start| self.bin.episodes().any(|(_, it)| (it.key.show, it.key.regular_start) == (show, start));
+        let is_free =
+            |start: &DateTime| start.second() != 0 && self.episode(mount, show, *start).is_none() && !is_in_bin(*start);
         let regular_start = first.series(1.second()).find(is_free)?;
         Some(BroadcastKey { show, regular_start, mount: self.mount_id(mount) })
     }

@@ -72,7 +72,7 @@ async fn add_episode(
 
 /// Delete an uploaded episode
 ///
-/// This cannot be undone. The episode of a broadcast can only be withdrawn.
+/// It moves to the bin. The episode of a broadcast can only be withdrawn.
 #[utoipa::path(
     delete, path = "/mounts/{mount}/shows/{name}/episodes/{episode}", tag = "shows", params(MountPath, NamePath, EpisodePath),
     responses((status = 204, description = "Deleted"))

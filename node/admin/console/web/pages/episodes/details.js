@@ -122,7 +122,7 @@ export function uploadEpisode(shows, selected) {
 
 /** @param {Api.EpisodeInfo} episode */
 export async function deleteEpisode({ mount, show_id, id, title }) {
-  const text = "Its audio and its cover are deleted. This cannot be undone.";
+  const text = "It leaves the feed and the public page, and moves to the bin.";
   const action = () => api.delete(mountPath(mount, "shows", show_id, "episodes", id));
   if (await confirmDialog({ title: `Delete ${title}?`, text, confirm: "Delete", action }))
     toast("Deleted the episode.");

@@ -12,6 +12,7 @@ use super::{
     music::{add_track, audio_files, fail, items, json, run, texts, tracks},
     wait_for,
 };
+use crate::playlists::make_track;
 
 fn is_accepted(login: &Credentials) -> bool {
     let Credentials { mount, username, password } = login;
@@ -116,4 +117,33 @@ fn tracks_with_one_path_all_return_and_lost_audio_is_named() {
     let restored = json(&cluster, 1, "bin restore track:DJs");
     assert_eq!(items(&restored, "restored"), ["track DJs/1.wav"; 2]);
     assert_eq!(restored.to_string().matches("radioctl library missing").count(), 1, "{restored}");
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn uploaded_episode_returns_with_its_audio_and_never_shares_a_guid() {
+    let cluster = Cluster::up(1);
+    let _ = cluster.create_mount(1, "/a.mp3");
+    run(&cluster, 1, "show create /a.mp3 Talk --podcast");
+    let folder = cluster.testbed.folder("uploads");
+    make_track(&folder, "pilot.wav", "sine=440:r=8000:d=2");
+    let add =
+        format!("episode add /a.mp3 Talk {} --guid pilot --publish 2020-01-01", folder.join("pilot.wav").display());
+    let (listed, stored) =
+        (|| json(&cluster, 1, "episode list")["episodes"].take(), || audio_files(&cluster.data_dir(1)).len());
+    run(&cluster, 1, &add);
+    let before = listed();
+    assert!(run(&cluster, 1, "episode delete /a.mp3 Talk latest --yes").contains("To undo: radioctl bin restore"));
+
+    run(&cluster, 1, &add);
+    assert!(fail(&cluster, 1, "bin restore episodes").contains("another episode has its guid"));
+    assert_eq!(stored(), 2);
+    run(&cluster, 1, "episode delete /a.mp3 Talk latest --yes --purge");
+    wait_for("the purged audio is deleted", || stored() == 1);
+
+    run(&cluster, 1, "show delete /a.mp3 Talk --yes");
+    assert!(fail(&cluster, 1, "bin restore episodes").contains("its show does not exist"));
+    run(&cluster, 1, "bin restore Talk");
+    assert_eq!(listed(), before);
+    run(&cluster, 1, "library missing");
 }
