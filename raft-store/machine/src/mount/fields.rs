@@ -73,7 +73,7 @@ pub(super) fn check_shortcode(code: &str) -> Result<(), InvalidValue> {
     {
         return Err(invalid!(
             "the shortcode must be at most {SHORTCODE_BYTES_MAX} ASCII letters, digits, \"_\", \"-\" and \".\", with at least one letter"
-        ));
+        ).in_field("shortcode"));
     }
     Ok(())
 }

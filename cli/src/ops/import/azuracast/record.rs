@@ -52,6 +52,11 @@ impl Entry {
         Self { id, ..Self::default() }
     }
 
+    /// Whether an import has written this setting.
+    pub(super) fn has_setting(&self, name: &str) -> bool {
+        self.fields.get(name).is_some_and(|(sent, _)| *sent != 0)
+    }
+
     /// With `overwrite`, edits in the cluster are undone.
     pub(super) fn compare(&self, wanted: &Fields, current: &Fields, overwrite: bool) -> Comparison {
         let mut comparison = Comparison::default();

@@ -2,7 +2,10 @@
 
 use serde_json::json;
 
-use super::{Planner, mounts::path};
+use super::{
+    Planner,
+    mounts::{old_path, path},
+};
 use crate::ops::import::azuracast::item::{Id, Item, Kind, fields_of};
 
 /// The paths below `/public/STATION`, by the kind of their alias.
@@ -39,7 +42,13 @@ impl Planner<'_> {
     pub(super) fn add_aliases(&mut self) {
         let (station, main) = (self.station, self.main.clone());
         let default = station.mounts.first().map_or_else(|| main.clone(), |mount| path(station, &mount.name));
-        self.add_alias(&path(station, ""), "stream", &default, "");
+        self.add_alias(&old_path(station, ""), "stream", &default, "");
+        for mount in &station.mounts {
+            let (old, new) = (old_path(station, &mount.name), path(station, &mount.name));
+            if old != new {
+                self.add_alias(&old, "stream", &new, "");
+            }
+        }
         if let Some(port) = station.frontend.number::<u16>("port") {
             self.add_alias(&format!(":{port}/"), "stream", &default, "");
             self.add_alias(&format!("/radio/{port}"), "stream", &default, "");

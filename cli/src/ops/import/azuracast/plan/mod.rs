@@ -20,7 +20,12 @@ use autoradio_azuracast::{Database, Station};
 use autoradio_proto::admin::{AddAlertRequest, AddUserRequest, BanInfo, HookInfo};
 use url::Url;
 
-pub(super) use self::{mounts::mount_names, people::users, remainder::installation_notes, times::Zone};
+pub(super) use self::{
+    mounts::mount_names,
+    people::{LONG_AGO_MS, users},
+    remainder::installation_notes,
+    times::Zone,
+};
 use super::{
     cluster::Cluster,
     item::{Id, Item, Kind, Scope},
@@ -91,13 +96,13 @@ struct Planner<'a> {
 
 pub(super) fn station<'a>(context: Context<'a>, station: &'a Station, notes: &'a mut Notes) -> StationPlan {
     let prefix = Scope::Station(station.id).prefix();
-    let recorded = Vec::from_iter(context.record.below(&prefix).map(|(_, entry)| entry.id));
+    let recorded = Vec::from_iter(context.record.below(&prefix).map(|(_, entry)| entry));
     let mut planner = Planner {
         context,
         station,
-        main: mounts::main_name(station),
+        main: mounts::main_name(station, &recorded),
         shift_minutes: context.zone.shift_minutes(&station.timezone),
-        names: context.cluster.items.keys().chain(&recorded).map(folded).collect(),
+        names: context.cluster.items.keys().chain(recorded.iter().map(|entry| &entry.id)).map(folded).collect(),
         plan: StationPlan::default(),
         notes,
     };

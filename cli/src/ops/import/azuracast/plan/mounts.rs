@@ -4,7 +4,10 @@ use autoradio_azuracast::{Mount, Station};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 
 use super::{Planner, Standby, playlists::Programme, text};
-use crate::ops::import::azuracast::item::{Id, Item, Kind, fields_of};
+use crate::ops::import::azuracast::{
+    item::{Id, Item, Kind, fields_of},
+    record::Entry,
+};
 
 /// The mount that plays the programme if none of the station's own can.
 const ADDED_MOUNT: &str = "/autodj.mp3";
@@ -15,29 +18,47 @@ const PLAYLISTS_MAX: usize = 100;
 const STANDBY_SILENCE_MS: u32 = 30_000;
 
 /// The path under which AzuraCast's web server offers a mount. No two stations share it.
-pub(super) fn path(station: &Station, name: &str) -> String {
+pub(super) fn old_path(station: &Station, name: &str) -> String {
     format!("/listen/{}{name}", station.short_name)
+}
+
+/// A mount's name here, which cannot have spaces.
+pub(super) fn path(station: &Station, name: &str) -> String {
+    old_path(station, name).replace(char::is_whitespace, "_")
+}
+
+/// Whether the mount sends the station's own programme.
+fn has_programme(mount: &Mount) -> bool {
+    mount.enable_autodj && mount.relay_url.is_empty()
 }
 
 /// Whether playout can produce the mount's format.
 fn can_play(mount: &Mount) -> bool {
-    mount.enable_autodj && mount.relay_url.is_empty() && matches!(mount.format.as_str(), "mp3" | "aac" | "opus")
+    has_programme(mount) && matches!(mount.format.as_str(), "mp3" | "aac" | "opus")
 }
 
-/// The mount with the highest bit rate is the best source for the others.
-fn main_mount(station: &Station) -> Option<&Mount> {
-    station.mounts.iter().filter(|it| can_play(it)).max_by_key(|it| (it.bitrate_kbit_per_s, it.is_default))
+/// The mount with the highest bit rate is the best source for the others. An earlier import's choice comes first,
+/// because that mount has the DJs, the shows and the episodes.
+fn main_mount<'a>(station: &'a Station, recorded: &[Entry]) -> Option<&'a Mount> {
+    let was_main = |mount: &Mount| {
+        let name = path(station, &mount.name);
+        recorded.iter().any(|entry| entry.id.mount == name || (entry.id.name == name && entry.has_setting("sid")))
+    };
+    station
+        .mounts
+        .iter()
+        .filter(|it| can_play(it))
+        .max_by_key(|it| (was_main(it), it.bitrate_kbit_per_s, it.is_default))
 }
 
 /// Whether any of the station's mounts needs the programme.
 fn needs_added_mount(station: &Station) -> bool {
-    main_mount(station).is_none()
-        && (station.mounts.is_empty() || station.mounts.iter().any(|it| it.enable_autodj && it.relay_url.is_empty()))
+    !station.mounts.iter().any(can_play) && (station.mounts.is_empty() || station.mounts.iter().any(has_programme))
 }
 
-pub(super) fn main_name(station: &Station) -> String {
+pub(super) fn main_name(station: &Station, recorded: &[Entry]) -> String {
     let first = station.mounts.first().filter(|_| !needs_added_mount(station));
-    path(station, main_mount(station).or(first).map_or(ADDED_MOUNT, |mount| &mount.name))
+    path(station, main_mount(station, recorded).or(first).map_or(ADDED_MOUNT, |mount| &mount.name))
 }
 
 /// The names here of all the station's mounts.
@@ -69,6 +90,9 @@ impl Planner<'_> {
         }
         for mount in added.iter().chain(&station.mounts) {
             let name = path(station, &mount.name);
+            if name != old_path(station, &mount.name) {
+                self.notes.about(&name, "A name here has no spaces. An alias keeps the old address working.");
+            }
             let mut settings = self.description(mount, &name);
             self.set_source(&mut settings, mount, &name, programme);
             if name == self.main {
@@ -87,6 +111,8 @@ impl Planner<'_> {
         // A hidden mount hides those that are transcoded from it.
         let is_visible = mount.is_visible || (name == self.main && station.mounts.iter().any(|it| it.is_visible));
         let fallback = station.mounts.iter().find(|it| it.name == mount.fallback_mount && it.name != mount.name);
+        // A copy of the programme falls silent together with the mount from which it is transcoded.
+        let is_own_copy = name == self.main && fallback.is_some_and(has_programme);
         let deny_countries = station.frontend.list("banned_countries");
         for (applies, text) in [
             (
@@ -119,6 +145,7 @@ impl Planner<'_> {
                 "Its fallback is not one of the station's mounts. Set one with radioctl edit-mount MOUNT \
                 --fallback MOUNT.",
             ),
+            (is_own_copy, "Its fallback plays the same programme, so it is left out."),
             (
                 mount.has_custom_config,
                 "Its own Icecast configuration is not imported, so a login that it requires is not required \
@@ -144,7 +171,7 @@ impl Planner<'_> {
             max_listeners: station.frontend.number("max_listeners").filter(|count| *count > 0),
             max_listen_time_ms: Some(mount.max_listener_duration_s.saturating_mul(1_000)).filter(|ms| *ms > 0),
             deny_countries,
-            fallback: Vec::from_iter(fallback.map(|other| path(station, &other.name))),
+            fallback: Vec::from_iter(fallback.filter(|_| !is_own_copy).map(|other| path(station, &other.name))),
             ..MountSettings::default()
         }
     }
@@ -193,8 +220,8 @@ impl Planner<'_> {
                 self.station.mounts.first()
             };
             let own = settings.relay.take().into_iter().flat_map(|relay| relay.urls);
-            let urls =
-                upstream.into_iter().flat_map(|it| upstream_urls(standby, self.station, it)).chain(own).collect();
+            let urls = upstream.into_iter().flat_map(|it| upstream_urls(standby, self.station, it));
+            let urls = urls.map(|url| url.replace(' ', "%20")).chain(own).collect();
             settings.relay = relay(urls).map(|relay| RelaySettings { allow_private: standby.is_private, ..relay });
             settings.silence_after_ms = Some(STANDBY_SILENCE_MS).filter(|_| !settings.playlist.is_empty());
         }
@@ -239,5 +266,5 @@ fn upstream_urls(standby: &Standby, station: &Station, mount: &Mount) -> Vec<Str
         return vec![format!("{base}{}", mount.name)];
     }
     let direct = url.host_str().zip(port).map(|(host, port)| format!("http://{host}:{port}{}", mount.name));
-    [format!("{base}{}", path(station, &mount.name))].into_iter().chain(direct).collect()
+    [format!("{base}{}", old_path(station, &mount.name))].into_iter().chain(direct).collect()
 }

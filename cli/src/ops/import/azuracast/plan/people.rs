@@ -13,7 +13,7 @@ use crate::ops::import::azuracast::{
 /// In AzuraCast, a DJ replaces everything else. The mount's own encoder and the shows have priority 0.
 const DJ_PRIORITY: i32 = 10;
 /// The end of a disabled DJ's access: the start of the year 2000, in milliseconds since 1970.
-const LONG_AGO_MS: u64 = 946_684_800_000;
+pub(in super::super) const LONG_AGO_MS: u64 = 946_684_800_000;
 /// Leaves room for a number after the name.
 pub(super) const SHOW_NAME_BYTES_MAX: usize = 190;
 const DJS_MAX: usize = 200;
@@ -35,7 +35,9 @@ impl Planner<'_> {
         }
         for dj in djs {
             let (part, is_active) = (format!("DJ {}", dj.username), dj.is_active && station.enable_streamers);
-            let until_ms = (!is_active).then_some(LONG_AGO_MS);
+            // A DJ without a show may send at any time here.
+            let has_no_time = dj.enforce_schedule && dj.schedules.is_empty();
+            let until_ms = (!is_active || has_no_time).then_some(LONG_AGO_MS);
             let mut fields = fields_of(&DjSettings { priority: Some(DJ_PRIORITY), until_ms, ..DjSettings::default() });
             fields.insert(PASSWORD.into(), sha256(&dj.password_hash).into());
             let id = Id::of_mount(Kind::Dj, &self.main, &dj.username);
@@ -46,6 +48,13 @@ impl Planner<'_> {
                     &part,
                     "The DJ is disabled in AzuraCast, so their access has ended. To restore \
                     it, run radioctl dj edit MOUNT NAME --clear until.",
+                );
+            }
+            if has_no_time && is_active {
+                self.note(
+                    &part,
+                    "AzuraCast limits the DJ to their times, and they have none, so their access has ended. To \
+                    restore it, run radioctl dj edit MOUNT NAME --clear until.",
                 );
             }
             if !dj.enforce_schedule && !dj.schedules.is_empty() && is_active {

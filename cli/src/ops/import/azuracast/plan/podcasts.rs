@@ -1,7 +1,10 @@
 //! Translates podcasts into shows without times, and their episodes into uploaded ones.
 
 use autoradio_azuracast::{Database, Episode, Podcast, Station};
-use autoradio_machine::show::{Publishing, Show};
+use autoradio_machine::{
+    library,
+    show::{Publishing, Show},
+};
 use autoradio_proto::admin::{EpisodeEdit, ShowSettings};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde_json::Value;
@@ -129,13 +132,21 @@ pub(in super::super) fn episode_fields(podcast: &Podcast, episode: &Episode, lab
         }
         Some(text::clip(&text, bytes_max).to_owned())
     });
+    let [season, number] = [episode.season, episode.number].map(|number| {
+        let valid = number.filter(|number| library::Episode::NUMBERS.contains(number));
+        if valid != number {
+            let max = library::Episode::NUMBERS.end();
+            notes.about(label, format!("A season or a number above {max} is left out. Set another in the console."));
+        }
+        valid
+    });
     fields_of(&EpisodeEdit {
         title,
         description,
         withdrawn: Some(!podcast.is_enabled),
         publish_ms: Some(episode.publish_s.saturating_mul(1_000)),
-        season: episode.season,
-        number: episode.number,
+        season,
+        number,
         ..EpisodeEdit::default()
     })
 }

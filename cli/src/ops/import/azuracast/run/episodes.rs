@@ -217,7 +217,9 @@ impl Import<'_> {
     ) -> Result<Option<Job<'a>>, CliError> {
         let (key, label) = (Scope::Station(station).key(Kind::Episode, &episode.id), label(podcast, episode));
         let [audio, cover] = self.episode_files(podcast, episode)?;
-        let mut entry = match (self.entry(&key), stored, &episode.audio) {
+        // An episode that went to another mount's show was never in this one, so it was not deleted from it.
+        let recorded = self.entry(&key).filter(|entry| entry.id.mount == show.mount);
+        let mut entry = match (recorded, stored, &episode.audio) {
             (Some(entry), Some(_), _) => entry,
             (Some(entry), None, _) if entry.is_created && !self.job.overwrite => {
                 self.note(&label, DELETED_NOTE);
@@ -259,7 +261,9 @@ impl Import<'_> {
         match (result, self.entry(&job.key)) {
             (Ok(episode), Some(mut entry)) => {
                 entry.settle(names, &job.wanted, &current_fields(&episode));
-                self.remember(&job.key, &entry).await.map(|()| true)
+                // After an interruption, a setting that is still pending would overwrite a later edit.
+                self.record.borrow_mut().put(&job.key, &entry);
+                self.save_record().await.map(|()| true)
             }
             (Ok(_), None) => Ok(true),
             (Err(error), _) => {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use autoradio_machine::MountName;
 use autoradio_proto::admin::{ApplyMountsReply, ApplyMountsRequest, MountChange, SettingChange};
 use autoradio_text::plural;
 use serde_json::Value;
@@ -16,8 +17,9 @@ use crate::{
             COMMAND,
             changes::{self, Change, PLACEHOLDER_FOLDER},
             cluster::Cluster,
-            item::{Id, Item, Kind},
+            item::{Id, Item, Kind, is_blank},
             notes::Notes,
+            plan::LONG_AGO_MS,
         },
     },
 };
@@ -48,6 +50,8 @@ impl Import<'_> {
     ) -> Result<BTreeSet<Id>, CliError> {
         self.planned.borrow_mut().extend(items.iter().map(|item| item.key.clone()));
         let overwrite = self.job.overwrite;
+        let misnamed = items.iter().filter(|it| it.id.kind == Kind::Mount && it.id.name.parse::<MountName>().is_err());
+        self.report.borrow_mut().left_out.extend(misnamed.map(|it| it.id.clone()));
         // A node reports only one rejected item at a time.
         let (request, mut reply) = loop {
             let changes = changes::decide(&items, cluster, &self.record.borrow(), overwrite, &mut Notes::default());
@@ -102,10 +106,12 @@ impl Import<'_> {
             None if has("shoutcast_port").is_some_and(|port| reason.contains(&format!("port {port}"))) => {
                 vec!["shoutcast", "shoutcast_port"]
             }
+            None if has("fallback").is_some_and(|it| !is_blank(it)) && reason.contains("fallback") => vec!["fallback"],
             None => {
                 self.note(&rejected.id, format!("It is not imported, because {reason}."));
                 self.report.borrow_mut().left_out.push(rejected.id.clone());
                 items.retain(|item| item.key != rejected.key);
+                self.end_access(items, rejected);
                 return Ok(());
             }
         };
@@ -114,6 +120,20 @@ impl Import<'_> {
             item.fields.extend(settings.iter().map(|name| ((*name).to_owned(), Value::Null)));
         }
         Ok(())
+    }
+
+    /// Ends the access of the DJs who had no other show than the rejected one. They could otherwise send at any time.
+    fn end_access(&self, items: &mut [Item], rejected: &Item) {
+        let with_show = BTreeSet::from_iter(items.iter().flat_map(djs_of));
+        let without_show = Vec::from_iter(djs_of(rejected).into_iter().filter(|dj| !with_show.contains(dj)));
+        for dj in items.iter_mut().filter(|item| without_show.contains(&item.id)) {
+            dj.fields.insert("until_ms".into(), LONG_AGO_MS.into());
+            self.note(
+                &dj.id,
+                "The show that limits their times is not imported, so their access has ended. To restore it, give \
+                them a show, and run radioctl dj edit MOUNT NAME --clear until.",
+            );
+        }
     }
 
     fn add_reply(&self, reply: ApplyMountsReply, changes: &[Change]) {
@@ -141,6 +161,12 @@ impl Import<'_> {
         }
         self.save_record().await
     }
+}
+
+/// The DJs of a show.
+fn djs_of(show: &Item) -> Vec<Id> {
+    let names = show.fields.get("djs").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+    names.map(|name| Id::of_mount(Kind::Dj, &show.id.mount, name)).collect()
 }
 
 /// Adds the tracks to a preview. The node's dry run could not include them, because they are not uploaded.

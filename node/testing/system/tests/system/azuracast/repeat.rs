@@ -138,3 +138,46 @@ fn refused_import_changes_nothing() {
     refuse(&["--overwrite"], "leaves its folder");
     assert_eq!(run(&cluster, "audit"), audit);
 }
+
+#[test]
+#[ignore = "needs root, network namespaces and ffmpeg"]
+fn podcast_keeps_its_episodes_when_the_mounts_change() {
+    let cluster = Cluster::up(1);
+    let folder = cluster.testbed.folder("audio");
+    let mut station = backup::small(&folder);
+    backup::add_people(&mut station, &folder);
+    import(&cluster, &station, "b.zip", &[]);
+    let count = |mount: &str| list(&run(&cluster, &format!("episode list {mount}"))["episodes"]).len();
+
+    station.row("station_mounts", json!({"id": 2, "station_id": 1, "name": "/hq.mp3", "autodj_bitrate": 320}));
+    let report = import(&cluster, &station, "b.zip", &[]);
+    assert_eq!(list(&run(&cluster, "show list")["shows"]).len(), 2, "{report}");
+
+    station.tables.entry("station_mounts".into()).or_default().retain(|mount| mount["id"] != 1);
+    let report = import(&cluster, &station, "b.zip", &[]);
+    assert_eq!([count(MAIN), count("/listen/bay/hq.mp3")], [2, 2], "{report}");
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and ffmpeg"]
+fn unusable_setting_loses_no_item_and_admits_no_dj() {
+    let cluster = Cluster::up(1);
+    let folder = cluster.testbed.folder("audio");
+    let mut station = backup::small(&folder);
+    backup::add_people(&mut station, &folder);
+    station.update("station", 1, &json!({"short_name": "baía"}));
+    station.update("station_mounts", 1, &json!({"fallback_mount": "/low rate.mp3"}));
+    station.row("station_mounts", json!({"id": 2, "station_id": 1, "name": "/low rate.mp3", "autodj_bitrate": 64}));
+    station.update("podcast_episode", "first", &json!({"episode_number": 20_240_115}));
+    station.update("station_streamers", 1, &json!({"enforce_schedule": true}));
+    let over = json!({"streamer_id": 2, "start_time": 2000, "end_time": 2100, "end_date": "2020-01-01"});
+    station.tables.insert("station_schedules".into(), vec![over]);
+
+    let report = import(&cluster, &station, "b.zip", &[]);
+    assert_eq!(list(&run(&cluster, "list-mounts")["mounts"]).len(), 2, "{report}");
+    assert_eq!(list(&run(&cluster, "episode list")["episodes"]).len(), 2, "{report}");
+    assert!(run(&cluster, "alias list").to_string().contains("/listen/baía/low rate.mp3"));
+    let djs = cluster.radioctl_ok(1, &["dj", "list", "/listen/baía/radio.mp3"]);
+    assert_eq!(djs.matches("until 2000").count(), 3, "{djs}");
+    assert_unchanged(&import(&cluster, &station, "b.zip", &[]));
+}
