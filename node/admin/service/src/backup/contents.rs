@@ -14,6 +14,7 @@ use tonic::Status;
 use crate::{
     cluster_settings::shown,
     items::{Candidate, Content, Kind, Selection, State},
+    ops::import_record,
 };
 
 /// The key by which the history recognizes returning listeners.
@@ -63,7 +64,9 @@ fn settings(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
         ("history-key", HISTORY_SECRET_KEY),
     ];
     let others = others.into_iter().filter_map(|(name, key)| key_item(saved, Kind::Setting, name, key.into()));
-    catalog.settings.iter().filter_map(item).chain(others).collect()
+    let record = Some(import_record::entries(saved)).filter(|entries| !entries.is_empty());
+    let record = record.map(|it| Candidate::new(Kind::Setting, "import-record", Content::ImportRecord(it.into())));
+    catalog.settings.iter().filter_map(item).chain(others).chain(record).collect()
 }
 
 /// The users, API tokens and bans.

@@ -1,6 +1,9 @@
 //! Names an item, and holds its content and the result of its restore.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use autoradio_library::{AudioUse, NeededAudio, retention::collections};
 use autoradio_machine::{
@@ -84,6 +87,8 @@ pub(crate) enum Content {
     File(FileName, StoredFile),
     /// A key of the store, and its value.
     Key(Bytes, Bytes),
+    /// The keys and the values by which a repeated import recognizes what it has brought.
+    ImportRecord(Arc<BTreeMap<Bytes, Bytes>>),
     /// The item has its result from the start, or is restored elsewhere.
     None,
 }
@@ -179,6 +184,7 @@ impl Candidate {
         match &self.content {
             Content::File(_, file) => file.bytes as u64,
             Content::Key(_, value) => value.len() as u64,
+            Content::ImportRecord(entries) => entries.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum(),
             _ => 0,
         }
     }

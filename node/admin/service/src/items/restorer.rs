@@ -27,6 +27,7 @@ use crate::{
     Context, NoNode,
     error::{from_raft, from_refusal},
     files, mounts,
+    ops::import_record,
     service::view_now,
     settings,
 };
@@ -227,7 +228,23 @@ impl Restorer {
         {
             self.restore_broadcasts(of_mount)?;
         }
+        // It comes last, because an import takes a recorded item that is missing for a deleted one.
+        for item in pending(items, &[Kind::Setting]) {
+            self.restore_import_record(item)?;
+        }
         self.finish(items)
+    }
+
+    fn restore_import_record(&self, item: &mut Candidate) -> Result<(), Status> {
+        let Content::ImportRecord(saved) = &item.content else { return Ok(()) };
+        let present = import_record::entries(&self.read(Machine::clone));
+        let lacking = saved.iter().filter(|(key, _)| !present.contains_key(*key));
+        let lacking = Vec::from_iter(lacking.map(|(key, value)| (key.clone(), value.clone())));
+        if self.copy.is_none() {
+            self.runtime.block_on(import_record::restore(&self.context.raft, &lacking))?;
+        }
+        item.end(if lacking.is_empty() { State::Present } else { State::Restored }, "");
+        Ok(())
     }
 
     fn plan_key(&self, _: &Catalog, items: &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>) {

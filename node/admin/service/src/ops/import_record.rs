@@ -3,8 +3,10 @@
 //! The writes are not attributed to the caller. The audit log has the imported items themselves, and would lose them
 //! among the record's entries.
 
+use std::collections::BTreeMap;
+
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Catalog, Command, Level, Op, PutRequest, RangeRequest, TxnRequest};
+use autoradio_machine::{Catalog, Command, Level, Machine, Op, PutRequest, RangeRequest, TxnRequest};
 use autoradio_proto::{
     admin::{
         DjDigest, ImportRecordEntry, ListDjDigestsReply, ReadImportRecordReply, ReadImportRecordRequest,
@@ -78,6 +80,24 @@ pub(super) async fn write(
     let txn = TxnRequest { success: request.entries.into_iter().map(put).collect(), ..TxnRequest::default() };
     raft.propose(Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
     Ok(WriteImportRecordReply {})
+}
+
+/// The keys and the values of all installations' records.
+pub(crate) fn entries(machine: &Machine) -> BTreeMap<Bytes, Bytes> {
+    let range_end = format!("{}0", PREFIX.trim_end_matches('/')).into();
+    // A read of the newest revision cannot fail.
+    let found = machine.range(&RangeRequest { key: PREFIX.into(), range_end, ..RangeRequest::default() });
+    found.into_iter().flat_map(|found| found.kvs).map(|pair| (pair.key, pair.value)).collect()
+}
+
+/// Stores entries from a backup.
+pub(crate) async fn restore(raft: &RaftHandle, entries: &[(Bytes, Bytes)]) -> Result<(), Status> {
+    for chunk in entries.chunks(ENTRIES_PER_WRITE_MAX) {
+        let put = |(key, value): (Bytes, Bytes)| Op::Put(PutRequest { key, value, ..PutRequest::default() });
+        let txn = TxnRequest { success: chunk.iter().cloned().map(put).collect(), ..TxnRequest::default() };
+        raft.propose(Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
+    }
+    Ok(())
 }
 
 pub(super) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {

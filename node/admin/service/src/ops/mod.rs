@@ -8,7 +8,7 @@ mod early_check;
 mod events;
 mod export;
 mod hooks;
-mod import_record;
+pub(crate) mod import_record;
 mod receivers;
 
 use autoradio_cluster::caller::Requester;

@@ -181,3 +181,23 @@ fn unusable_setting_loses_no_item_and_admits_no_dj() {
     assert_eq!(djs.matches("until 2000").count(), 3, "{djs}");
     assert_unchanged(&import(&cluster, &station, "b.zip", &[]));
 }
+
+#[test]
+#[ignore = "needs root, network namespaces and ffmpeg"]
+fn import_continues_after_a_restore_into_another_cluster() {
+    let (place, mut station) = (tempfile::tempdir().expect("a folder"), None);
+    let place = place.path().join("backup").display().to_string();
+    for is_first in [true, false] {
+        let cluster = Cluster::up(1);
+        let folder = cluster.testbed.folder("audio");
+        let station = station.get_or_insert_with(|| backup::small(&folder));
+        if is_first {
+            backup::add_people(station, &folder);
+            import(&cluster, station, "b.zip", &[]);
+            run(&cluster, &format!("backup --to {place}"));
+        } else {
+            run(&cluster, &format!("restore --from {place}"));
+            assert_unchanged(&import(&cluster, station, "b.zip", &[]));
+        }
+    }
+}
