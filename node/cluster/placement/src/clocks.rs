@@ -60,7 +60,7 @@ pub fn describe_skew(view: &ClusterView, node: NodeId) -> Option<String> {
         (offset_ms.unsigned_abs() >= SKEW_WARNING_MS)
             .then(|| format!("{} {direction} {name}", duration::roughly(offset)))
     };
-    describe(&others, "the other nodes")
+    describe(&others, "the other servers")
         .or_else(|| describe(&[RunningTime::of(view, node)?.now_ms], "the cluster time"))
 }
 
@@ -108,9 +108,9 @@ mod tests {
         let all = |it: &Example| [1, 2, 3].map(|id| describe_skew(&it.view, id));
         assert_eq!(all(&it), [None, None, None]);
         it.load(3).clock_ms = NOW + 80 * DAY;
-        assert_eq!(all(&it), [None, None, Some("80 days ahead of the other nodes".into())]);
+        assert_eq!(all(&it), [None, None, Some("80 days ahead of the other servers".into())]);
         it.load(3).clock_ms = NOW - 3 * 3_600_000;
-        assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the other nodes"));
+        assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the other servers"));
         it.load(3).clock_ms = 0;
         assert_eq!(all(&it), [None, None, None], "an older release does not report its clock");
         it.load(1).cluster_time = Some(RunningTime { now_ms: NOW - 3 * 3_600_000, ..RunningTime::default() });

@@ -37,7 +37,7 @@ pub enum IneligibleReason {
     #[error("it has no majority, and no audio for some mounts")]
     Starved,
     /// The node is behind NAT, so listeners on the internet could not reach it.
-    #[error("it has only a private address, while other nodes have public addresses")]
+    #[error("it has only a private address, while other servers have public addresses")]
     BehindNat,
     /// The node has reached its listener limit.
     #[error("it has reached its --max-clients limit")]

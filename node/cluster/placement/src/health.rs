@@ -208,7 +208,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         // Do not advise removing a node only because this node started a second earlier.
         Err(IneligibleReason::Unreachable(None)) if has_just_started(view) => {
             problems.push(format!(
-                "The state of {name} is not known yet, because this node ({}) has just started.",
+                "The state of {name} is not known yet, because this server ({}) has just started.",
                 node_label(view, view.me)
             ));
         }
@@ -217,10 +217,10 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         )),
         Err(IneligibleReason::NotReady) => problems.push(format!("{name} is not ready: it is starting, catching up or stopping.")),
         Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) => problems.push(format!(
-            "{name} gets no new listeners: {reason}. Raise the limit there or add a node."
+            "{name} gets no new listeners: {reason}. Raise the limit there or add a server."
         )),
         Err(reason @ IneligibleReason::BehindNat) => problems.push(format!(
-            "{name} gets no listeners: {reason}. Set --public-ip to the node's public address."
+            "{name} gets no listeners: {reason}. Set --public-ip to the server's public address."
         )),
         Err(IneligibleReason::Starved) => problems.extend(view.loads.get(&id).map(|report| {
             let reason = isolation::reason(&report.load.starved);
@@ -231,7 +231,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     let Some(report) = alive_report(view, id) else { return };
     if report.load.disk_full {
         problems.push(format!(
-            "{name}'s disk is full: the node refuses changes until its data folder has free space. Its streams continue."
+            "{name}'s disk is full: the server refuses changes until its data folder has free space. Its mounts stay on air."
         ));
     }
     if !report.load.complaint.is_empty() {
@@ -246,7 +246,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     problems.extend(own.map(|problem| format!("{name}: {problem}.")));
     let icecast = report.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
-        problems.push(format!("Icecast on {name} is not running: {icecast}. The node's own port is not affected."));
+        problems.push(format!("Icecast on {name} is not running: {icecast}. The server's own port is not affected."));
     }
 }
 
@@ -264,7 +264,7 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
         // DNS may be off on a node that is not a name server.
         DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
         DNS_OFF => Some(format!(
-            "is a name server of {domain}, but its DNS server is off: remove --dns-listen from that node's \
+            "is a name server of {domain}, but its DNS server is off: remove --dns-listen from that server's \
              options, or choose other name servers{}.",
             Action::SetClusterSetting.with("nameservers")
         )),
@@ -304,14 +304,14 @@ mod tests {
         let found = health(&cluster.view);
         assert_eq!((found.status, found.fault_tolerance.can_lose), (HealthStatus::Degraded, 0));
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        host1 gets no new listeners: it has reached its --max-clients limit. Raise the limit there or add a node.
-        host1's disk is full: the node refuses changes until its data folder has free space. Its streams continue.
+        host1 gets no new listeners: it has reached its --max-clients limit. Raise the limit there or add a server.
+        host1's disk is full: the server refuses changes until its data folder has free space. Its mounts stay on air.
         host1: it may open 1024 files.
         host2 has been unreachable for 38 s. Start autoradio-node there, or remove the node if it is gone for good.
-        Icecast on host3 is not running: crashed, again in 8 s. The node's own port is not affected.
+        Icecast on host3 is not running: crashed, again in 8 s. The server's own port is not affected.
         host4 is not ready: it is starting, catching up or stopping.
         host5 has been unreachable since this node started. Start autoradio-node there, or remove the node.
-        host4 has no current copy of /a from host1. Replication normally starts within seconds; if this persists, check the bandwidth and CPU load of both nodes.
+        host4 has no current copy of /a from host1. Replication normally starts within seconds; if this persists, check the bandwidth and CPU load of both servers.
         "##);
     }
 
@@ -332,7 +332,7 @@ mod tests {
         cluster.load(1).uptime_s = 1;
         assert_eq!(
             health(&cluster.view).problems,
-            ["The state of host3 is not known yet, because this node (host1) has just started."]
+            ["The state of host3 is not known yet, because this server (host1) has just started."]
         );
         cluster.load(1).uptime_s = JUST_STARTED_S;
         assert!(health(&cluster.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
@@ -368,7 +368,7 @@ mod tests {
         cluster.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
         insta::assert_snapshot!(health(&cluster.view).problems.join("\n"), @r"
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
-        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that node's options, or choose other name servers: radioctl cluster set nameservers.
+        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that server's options, or choose other name servers: radioctl cluster set nameservers.
         ");
     }
 

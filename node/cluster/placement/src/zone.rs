@@ -77,7 +77,7 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
     let configured = if view.settings.nameservers.is_empty() { Vec::new() } else { nameservers(view) };
     for host in configured.iter().filter(|host| lacks_address(view, host)) {
         problems.push(format!(
-            "The name server {host} has no address in the zone, so resolvers cannot use it. Give it a node's address: \
+            "The name server {host} has no address in the zone, so resolvers cannot use it. Give it a server's address: \
              radioctl dns add {host} A ADDRESS."
         ));
     }

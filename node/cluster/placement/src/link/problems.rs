@@ -119,7 +119,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
         (0, Some(uncopied)) if lossy.is_none() => {
             return format!(
                 "{receiver} has {uncopied} from {sender}{measured}. Replication normally starts within seconds; if this persists, check the \
-                 bandwidth and CPU load of both nodes."
+                 bandwidth and CPU load of both servers."
             );
         }
         (0, Some(uncopied)) => format!("{receiver} has {uncopied}"),
@@ -140,7 +140,7 @@ fn explain(view: &ClusterView, (from, to): Ends, shortfall: &Shortfall<'_>) -> S
                 "{sender} itself receives the audio late from {}; fix that link first.",
                 node_label(view, upstream)
             ),
-            None => "Check the bandwidth and CPU load of both nodes.".to_owned(),
+            None => "Check the bandwidth and CPU load of both servers.".to_owned(),
         },
     };
     format!("The link from {sender} to {receiver}{measured} cannot carry its streams: {symptom}. {advice}")

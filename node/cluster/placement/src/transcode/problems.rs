@@ -20,12 +20,12 @@ pub(crate) fn missing_encoders(view: &ClusterView) -> Vec<MountWarning> {
         let programs = || alive_loads(view).map(|(_, load)| &load.transcoder).filter(|it| !it.program.is_empty());
         let advice = match programs().next() {
             None => {
-                "install liquidsoap or ffmpeg on a node that runs without --liquidsoap off; the node detects it within a minute"
+                "install liquidsoap or ffmpeg on a server that runs without --liquidsoap off; the server detects it within a minute"
             }
             Some(_) if programs().all(|it| it.uses_ffmpeg) => "the installed ffmpeg lacks this encoder",
-            Some(_) => "the installed liquidsoap lacks this encoder; start a node with --transcoder ffmpeg",
+            Some(_) => "the installed liquidsoap lacks this encoder; start a server with --transcoder ffmpeg",
         };
-        let text = format!("{names} cannot be transcoded: no node encodes {codec}; {advice}.");
+        let text = format!("{names} cannot be transcoded: no server encodes {codec}; {advice}.");
         MountWarning { mounts: mounts.into_iter().cloned().collect(), text }
     };
     unsupported.into_iter().map(describe_missing).collect()
@@ -49,8 +49,8 @@ mod tests {
         assert_eq!(
             problems(&cluster.view),
             [
-                "/a and 1 more cannot be transcoded: no node encodes aac; install liquidsoap or ffmpeg on a node that runs \
-                without --liquidsoap off; the node detects it within a minute."
+                "/a and 1 more cannot be transcoded: no server encodes aac; install liquidsoap or ffmpeg on a server that runs \
+                without --liquidsoap off; the server detects it within a minute."
             ]
         );
         cluster.load(2).transcoder.program = "Liquidsoap 2.1.3".into();
