@@ -3,7 +3,7 @@
 mod content;
 mod list_file;
 
-use autoradio_machine::library::PlaylistName;
+use autoradio_machine::{MountName, library::PlaylistName};
 use autoradio_proto::admin::{
     DeletePlaylistRequest, ListPlaylistsRequest, ListTracksRequest, PlaylistInfo, PlaylistSettings, PutPlaylistRequest,
 };
@@ -40,6 +40,12 @@ pub(crate) enum PlaylistCommand {
         playlist: PlaylistArgs,
         #[command(flatten)]
         clear: Clear<PlaylistSettings>,
+        /// Give the playlist to this mount and its operators
+        #[arg(long, value_name = "MOUNT", value_parser = MountName::parse, conflicts_with = "share")]
+        give_to: Option<MountName>,
+        /// Share the playlist with all mounts
+        #[arg(long)]
+        share: bool,
     },
     /// List the playlists and the mounts that play them
     List,
@@ -75,7 +81,10 @@ impl Session {
     pub(crate) async fn playlist(&self, command: &PlaylistCommand) -> Result<Outcome, CliError> {
         match command {
             PlaylistCommand::Create { playlist, mount } => self.put_playlist(playlist, mount.as_deref(), None).await,
-            PlaylistCommand::Edit { playlist, clear } => self.put_playlist(playlist, None, Some(clear.names())).await,
+            PlaylistCommand::Edit { playlist, clear, give_to, share } => {
+                let mount = give_to.as_ref().map(MountName::as_str).or(share.then_some(""));
+                self.put_playlist(playlist, mount, Some(clear.names())).await
+            }
             PlaylistCommand::List => {
                 let playlists = self.playlists("playlist list").await?;
                 let to_json = || json!({"playlists": playlists.iter().map(json::playlist).collect::<Vec<_>>()});
@@ -108,7 +117,7 @@ impl Session {
         Ok(self.call(what, Effect::Reads, call).await?.playlists)
     }
 
-    /// Without `clear`, it creates the playlist.
+    /// Without `clear`, it creates the playlist. An empty `mount` shares it.
     async fn put_playlist(
         &self,
         args: &PlaylistArgs,
@@ -119,7 +128,7 @@ impl Session {
         let what = format!("playlist {} {}", if create { "create" } else { "edit" }, args.name);
         let mut warnings = Vec::new();
         let content = self.playlist_content(&what, &args.content, &mut warnings).await?;
-        args.settings.check_edit(create || content.is_some(), &clear).map_err(CliError::Usage)?;
+        args.settings.check_edit(create || content.is_some() || mount.is_some(), &clear).map_err(CliError::Usage)?;
         // A node without entity tags would ignore `clear`, and apply the rest.
         if !clear.is_empty() && self.playlists(&what).await?.iter().any(|playlist| playlist.etag.is_empty()) {
             return Err(CliError::Usage(
@@ -129,12 +138,16 @@ impl Session {
         let settings = args.settings.resolve(self).await?;
         // A rule of 0 songs removes the rule.
         let sent = PlaylistSettings { jingle_every_songs: None, ..settings.clone() };
-        let (name, mount) = (args.name.to_string(), mount.unwrap_or_default().into());
-        let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings), clear };
+        let give_to = mount.filter(|_| !create).map(String::from);
+        let (name, mount, settings) = (args.name.to_string(), mount.unwrap_or_default().into(), Some(settings));
+        let request = PutPlaylistRequest { name, create, mount, content, settings, clear, give_to: give_to.clone() };
         let call = async |mut library: Library| library.put_playlist(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         check_supported(&what, "playlist", &sent, reply.playlist.as_ref().and_then(|it| it.settings.as_ref()))?;
         let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the changed playlist" })?;
+        if give_to.is_some_and(|mount| mount != playlist.mount) {
+            return Err(CliError::Usage("this node's release cannot change a playlist's mount; upgrade it".into()));
+        }
         warnings.extend(reply.warnings);
         self.warn(&warnings)?;
         let to_json = || json!({"playlist": json::playlist(&playlist), "warnings": warnings});

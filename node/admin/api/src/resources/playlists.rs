@@ -63,6 +63,8 @@ struct NewPlaylist {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct PlaylistEdit {
+    /// The mount that the playlist belongs to from now on, or `""` to share it.
+    mount: Option<String>,
     content: Option<NewPlaylistContent>,
     /// A duration may also be text, such as `"2m"`.
     #[serde(default)]
@@ -109,7 +111,7 @@ async fn create_playlist(
         mount,
         content,
         settings: durations::settings(settings)?,
-        clear: Vec::new(),
+        ..Default::default()
     };
     Ok(created(api.admin.put_playlist(login.request(request)).await?.into_inner()))
 }
@@ -138,10 +140,10 @@ async fn edit_playlist(
     State(api): State<Api>,
     editor: Editor,
     Path(NamePath { name }): Path<NamePath>,
-    Json(PlaylistEdit { content, settings, clear }): Json<PlaylistEdit>,
+    Json(PlaylistEdit { mount, content, settings, clear }): Json<PlaylistEdit>,
 ) -> Result<Tagged<PutPlaylistReply>, Problem> {
     let (content, settings) = (content.map(Into::into), durations::settings(settings)?);
-    let request = PutPlaylistRequest { name, content, settings, clear, ..Default::default() };
+    let request = PutPlaylistRequest { name, content, settings, clear, give_to: mount, ..Default::default() };
     let reply = api.admin.put_playlist(editor.request(request)).await?.into_inner();
     Ok(tagged(reply.playlist.as_ref().map(|it| it.etag.clone()).unwrap_or_default(), reply))
 }

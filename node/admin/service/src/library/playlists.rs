@@ -10,7 +10,7 @@ use std::{
 
 use autoradio_machine::{
     Catalog, MountName,
-    library::{Library, LibraryWrite, Members, Playlist, PlaylistName, Selection, Track, TrackId},
+    library::{Library, LibraryWrite, Members, NamedPlaylist, Playlist, PlaylistName, Selection, Track, TrackId},
 };
 use autoradio_proto::{
     admin::{
@@ -20,11 +20,12 @@ use autoradio_proto::{
 };
 use autoradio_schedule::Clock;
 use autoradio_settings::{ETag, Resource};
-use autoradio_text::{Action, InvalidValue, advise, invalid, shell};
+use autoradio_text::{Action, InvalidValue, advise, invalid, plural, shell};
 use tonic::Status;
 
 use super::{
-    Visible, clocks, existing_owner, owner_text, playlist_warnings, references::References, tracks::length_ms,
+    Visible, clocks, common_owner, existing_owner, owner_text, playlist_warnings, references::References,
+    tracks::length_ms,
 };
 use crate::if_match::IfMatch;
 
@@ -185,6 +186,31 @@ fn empty_clock(playlist: &mut Playlist, content: Option<&PlaylistContent>) -> Re
     Ok(Vec::from_iter(has_own.then(|| "it is now a clock, and no longer has its own tracks and folders".into())))
 }
 
+/// The playlist with another owner. Fails if a mount or a clock would lose the playlist, or if it would lose tracks.
+fn given(
+    catalog: &Catalog,
+    (name, old): NamedPlaylist<'_>,
+    owner: Option<MountName>,
+    now_ms: u64,
+) -> Result<Playlist, Status> {
+    let (library, new) = (&catalog.library, Playlist { mount: owner, ..old.clone() });
+    if let Some(owner) = &new.mount {
+        if clocks::users(catalog).get(name).is_some_and(|users| users.iter().any(|user| *user != owner)) {
+            return Err(failure::conflict(format!("another mount plays {name}; take it off that mount first")));
+        }
+        if let Some((clock, _)) = clocks::listing(library, name).find(|(_, clock)| clock.mount != new.mount) {
+            return Err(failure::conflict(format!("the clock {clock} lists {name}; give the clock to {owner} first")));
+        }
+    }
+    let is_lost = |(_, track): &&(TrackId, &Track)| !track.is_usable_by(new.mount.as_ref());
+    let lost = selected(library, old, false, now_ms).iter().filter(is_lost).count();
+    if lost > 0 {
+        let tracks = plural(lost, "track");
+        return Err(failure::conflict(format!("{name} would lose {tracks} of its present mount; share those first")));
+    }
+    Ok(new)
+}
+
 /// The playlist that a request asks for, and the warnings about its content. The caller checks a clock's steps, which
 /// other playlists of the same file may change.
 pub(crate) fn wanted(
@@ -204,6 +230,10 @@ pub(crate) fn wanted(
     } else {
         Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() }
     };
+    if let Some(mount) = &request.give_to {
+        let owner = existing_owner(&visible.catalog, mount)?;
+        playlist = given(&visible.catalog, (&name, &playlist), owner, clock.now_ms)?;
+    }
     let (was_clock, had_selection) = (!playlist.clock.is_empty(), playlist.selection != Selection::default());
     let settings = with_dates(request.settings.clone().unwrap_or_default(), clock).map_err(failure::invalid)?;
     autoradio_settings::change(&mut playlist, &settings, &request.clear).map_err(failure::invalid)?;
@@ -254,7 +284,9 @@ pub(super) fn put(
     let (old, new) = (&visible.catalog.library, &after.catalog.library);
     warnings.extend(playlist_warnings::about_lost_songs(old, new, &playlist, clock.now_ms));
     let info = Describer::new(&after.catalog, clock.now_ms).info(&name, &playlist);
-    let write = LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, Some(&playlist));
+    let old_owner = old.playlists.get(&name).map(|it| it.mount.as_ref());
+    let owner = common_owner(old_owner.into_iter().chain([playlist.mount.as_ref()]));
+    let write = LibraryWrite::new(owner, visible.catalog.revision).playlist(&name, Some(&playlist));
     Ok((write, PutPlaylistReply { playlist: Some(info), warnings }))
 }
 

@@ -59,8 +59,8 @@ pub(super) fn check(catalog: &Catalog, changes: &Changes<'_>, now_ms: u64) -> Re
     losses.truncate(NAMED_MAX);
     losses.extend((others > 0).then(|| format!("and {others} more")));
     Err(failure::conflict(format!(
-        "nothing was changed, because only the mount's own playlists could play these tracks afterwards: {}. Take the \
-         tracks or their folder out of those first",
+        "nothing was changed, because only the mount's own playlists could play these tracks afterwards: {}. Give \
+         those playlists to the mount first, or take the tracks out of them",
         losses.join(", ")
     )))
 }

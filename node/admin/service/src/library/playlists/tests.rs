@@ -41,6 +41,7 @@ fn save(visible: &mut Visible, name: &str, mut change: Value) -> Result<PutPlayl
         content,
         settings: from_value(change).unwrap(),
         clear: clear.unwrap_or_default(),
+        give_to: None,
     };
     let result = put(visible, &request, &IfMatch::default(), 0, &clock());
     let (_, reply) = result.map_err(|status| status.message().to_owned())?;
@@ -51,6 +52,32 @@ fn save(visible: &mut Visible, name: &str, mut change: Value) -> Result<PutPlayl
 
 fn saved(visible: &mut Visible, name: &str, change: Value) -> PlaylistInfo {
     save(visible, name, change).unwrap().playlist.unwrap()
+}
+
+/// Returns the mount whose operators may make the change.
+fn give(visible: &mut Visible, name: &str, mount: &str) -> Result<Option<MountName>, String> {
+    let request = PutPlaylistRequest { name: name.into(), give_to: Some(mount.into()), ..Default::default() };
+    let result = put(visible, &request, &IfMatch::default(), 0, &clock());
+    let (write, reply) = result.map_err(|status| status.message().to_owned())?;
+    assert_eq!(reply.playlist.unwrap().mount, mount);
+    let (playlist, _) = wanted(visible, &request, 0, &clock()).unwrap();
+    visible.catalog.library.playlists.insert(name.parse().unwrap(), Arc::new(playlist));
+    Ok(write.mount().cloned())
+}
+
+#[test]
+fn playlist_changes_its_owner_unless_a_clock_or_its_tracks_would_be_lost() {
+    let station = &mut station();
+    saved(station, "songs", json!({"folders": ["Music"]}));
+    saved(station, "day", json!({"clock": ["songs"]}));
+    assert!(give(station, "songs", "/a").unwrap_err().contains("give the clock to /a first"));
+    assert_eq!(give(station, "day", "/a"), Ok(None));
+    assert_eq!(give(station, "songs", "/a"), Ok(None));
+    assert_eq!(give(station, "songs", "/a"), Ok("/a".parse().ok()));
+    assert!(give(station, "day", "").unwrap_err().contains("songs belongs to /a"));
+
+    Arc::make_mut(station.catalog.library.tracks.get_mut(&TrackId(1)).unwrap()).mount = "/a".parse().ok();
+    assert!(give(station, "songs", "").unwrap_err().contains("would lose 1 track"));
 }
 
 #[test]

@@ -119,7 +119,7 @@ pub(super) fn plan_playlists(
         let parsed: PlaylistName = name.parse().map_err(|reason| subject.rejected(reason))?;
         let before = catalog.library.playlists.get(&parsed).cloned();
         if before.as_ref().is_some_and(|it| it.mount.as_ref().map_or("", |mount| mount.as_str()) != mount) {
-            return Err(subject.rejected("a playlist cannot move to another mount; give the new one another name"));
+            return Err(subject.rejected("a playlist cannot move to another mount by a file; use radioctl playlist edit with --give-to or --share"));
         }
         let folders = Vec::from_iter(settings.clock.is_empty().then(String::new));
         let content = content.unwrap_or(PlaylistContent { folders, ..PlaylistContent::default() });
@@ -129,8 +129,8 @@ pub(super) fn plan_playlists(
             && before.as_ref().is_some_and(|it| self::content(catalog, it) == (Vec::new(), Vec::new()));
         let content = (!is_still_empty).then_some(content);
         let (create, clear) = (before.is_none(), omitted(&settings));
-        let request =
-            PutPlaylistRequest { name: name.clone(), create, mount, content, settings: Some(settings), clear };
+        let settings = Some(settings);
+        let request = PutPlaylistRequest { name: name.clone(), create, mount, content, settings, clear, give_to: None };
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
         let (after, warnings) =
             playlists::wanted(&visible, &request, seed, clock).map_err(|it| subject.rejected(failure::message(&it)))?;
