@@ -208,7 +208,7 @@ pub(crate) enum Command {
     /// Manage the episodes of shows, and upload files for coming broadcasts
     #[command(subcommand)]
     Episode(EpisodeCommand),
-    /// List, bring back or delete for good the deleted tracks, playlists, shows, DJs and mounts
+    /// List, bring back or delete for good the deleted tracks, playlists, shows, episodes, DJs and mounts
     #[command(subcommand)]
     Bin(BinCommand),
     /// Manage DJs, who stream to a mount with their own passwords
