@@ -155,6 +155,14 @@ class People(support.BrowserTest):
         page.get_by_role("link", name="Audit log").click()
         expect(page.get_by_role("row").filter(has_text="API token revoked")).to_contain_text(support.MARKUP)
 
+    def test_audit_log_names_changed_settings_by_their_labels(self):
+        self.cluster.create_mount("/audited.mp3", "--max-listeners", "5")
+        self.cluster.radioctl("edit-mount", "/audited.mp3", "--max-listeners", "7")
+        entry = self.open("people/audit").get_by_role("row").filter(has_text="Mount changed /audited.mp3")
+        entry.locator("summary").click()
+        expect(entry.get_by_role("term")).to_have_text("Maximum listeners")
+        expect(entry.get_by_role("definition")).to_have_text("5 changed to 7")
+
     def test_setting_is_not_overwritten_unnoticed_and_hooks_hide_secrets(self):
         page = self.open("settings")
         page.get_by_role("button", name="Edit Station name").click()

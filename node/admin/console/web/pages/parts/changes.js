@@ -40,7 +40,9 @@ export function describeChange({ action, target }) {
     return { what: plain, subject, hasValues: action === "member changed" };
   }
   const subject = action === "setting changed" ? settingLabel(target) : target;
-  return { what: capitalized(action), subject, hasValues: true };
+  // An operator's permissions are ranges of stored keys, which follow from the role's name.
+  const hasValues = !(action.startsWith("permission ") && target.startsWith("operator:"));
+  return { what: capitalized(action), subject, hasValues };
 }
 
 /**

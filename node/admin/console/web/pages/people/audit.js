@@ -6,33 +6,41 @@ import { formatDateTime } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState } from "../../lib/ui.js";
 import { changeText, describeChange } from "../parts/changes.js";
+import { changedValues } from "./audit-values.js";
 
-/**
- * @param {string} label
- * @param {string} text
- */
-function value(label, text) {
-  return text && [h("dt", {}, label), h("dd", { class: "mono" }, text)];
+/** @param {import("./audit-values.js").Row} row */
+function valueRow({ label, before, after }) {
+  const text = before && after ? [before, h("span", { class: "muted" }, " changed to "), after] : before || after;
+  return [h("dt", {}, label || (after ? "Value" : "Earlier value")), h("dd", {}, text)];
 }
 
-/** @param {Api.AuditEntry} entry */
-function change(entry) {
+/**
+ * @param {Api.AuditEntry} entry
+ * @param {Map<string, string>} mountLabels
+ */
+function change(entry, mountLabels) {
   const { what, subject, hasValues } = describeChange(entry);
   const summary = [h("strong", {}, what), subject && ` ${subject}`];
-  if (!hasValues || (!entry.old && !entry.new)) return summary;
+  const { rows, isCut } = changedValues(entry, key =>
+    entry.action.startsWith("mount ") ? mountLabels.get(key) : undefined,
+  );
+  if (!hasValues || (rows.length === 0 && !isCut)) return summary;
   return h(
     "details",
     { class: "people-change" },
     h("summary", {}, summary),
-    h("dl", {}, value("Before", entry.old), value("After", entry.new)),
+    rows.length > 0 && h("dl", {}, rows.map(valueRow)),
+    isCut && h("p", { class: "small muted" }, "The log keeps only the beginning of a long change."),
   );
 }
 
 /** @param {import("../../lib/page.js").Page} page */
 export async function auditTab({ signal }) {
+  const settings = await api.all("mount-settings", { signal });
+  const mountLabels = new Map(settings.map(setting => [setting.field, setting.label]));
   /** @type {import("../../lib/table.js").Column<Api.AuditEntry>[]} */
   const columns = [
-    { label: "Change", cell: entry => h("div", { class: "people-text" }, change(entry)) },
+    { label: "Change", cell: entry => h("div", { class: "people-text" }, change(entry, mountLabels)) },
     {
       label: "By",
       cell: entry => [
