@@ -4,7 +4,7 @@ import datetime
 import re
 
 from playwright.sync_api import Locator, Page, expect
-from support import MARKUP, eventually
+from support import MARKUP, WEB_FOLDERS, eventually
 from test_day import DayCase, rows
 from test_library import press
 
@@ -168,6 +168,19 @@ class ManyMountsTest(OnAirCase):
             with page.expect_response(re.compile("/mounts/station250.mp3$")):
                 pass
         self.assertEqual(polled, {"station250.mp3"})
+
+
+class MountPageTest(OnAirCase):
+    def test_tabs_stay_in_view_and_an_icon_replaces_a_broken_cover(self) -> None:
+        self.add_playlist("music", ["One", "Two"], seconds=60)
+        cover = WEB_FOLDERS["public"] / "cover.png"
+        self.cluster.radioctl("library", "edit", "--folder", "music", "--cover", str(cover))
+        self.add_mount("/live.mp3", "music")
+        page = self.open("mounts", viewport={"width": 1120, "height": 800})
+        page.route("**/api/**", lambda it: it.abort() if it.request.resource_type == "image" else it.fallback())
+        page.goto(f"{self.cluster.url()}/admin/#/mounts/live.mp3")
+        expect(page.locator(".tabs").get_by_role("link", name="Settings")).to_be_in_viewport(ratio=1)
+        expect(rows(page, "Queue").first.locator("span.cover")).to_be_visible()
 
 
 class HelpTest(OnAirCase):

@@ -12,6 +12,7 @@ import { button, emptyState, linkButton, showError } from "../../lib/ui.js";
 /** @typedef {import("../../lib/table.js").Column<Api.TrackInfo>} Column */
 
 const SEARCH_DELAY_MS = 200;
+const COVER_RETRY_MS = 60_000;
 
 /** @param {{artist: string, title: string}} track */
 export const trackName = ({ artist, title }) => [artist, title].filter(Boolean).join(" - ") || "Untitled";
@@ -23,11 +24,21 @@ export const trackName = ({ artist, title }) => [artist, title].filter(Boolean).
  */
 export const isUsable = (item, mount) => !item.mount || item.mount === mount;
 
+/** The covers that failed to load. A table would otherwise request them again at each refresh. @type {Set<string>} */
+const brokenCovers = new Set();
+
 /** @param {{cover: string}} track */
-export const trackCover = ({ cover }) =>
-  cover
-    ? h("img", { class: "cover", src: cover, alt: "", loading: "lazy" })
-    : h("span", { class: "cover" }, icon("music"));
+export function trackCover({ cover }) {
+  const standIn = () => h("span", { class: "cover" }, icon("music"));
+  if (!cover || brokenCovers.has(cover)) return standIn();
+  const picture = h("img", { class: "cover", src: cover, alt: "", loading: "lazy" });
+  picture.addEventListener("error", () => {
+    brokenCovers.add(cover);
+    setTimeout(() => brokenCovers.delete(cover), COVER_RETRY_MS);
+    picture.replaceWith(standIn());
+  });
+  return picture;
+}
 
 /**
  * A track's cover, title and artist.
