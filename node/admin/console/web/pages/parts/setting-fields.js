@@ -27,6 +27,7 @@ const HELP = {
   hidden: "Listeners who know its URL can still listen",
   private: "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
+  "max-age": "How long a file may play after it was published. An older one is skipped, so enter 8d for a weekly show",
 };
 
 /**
@@ -60,14 +61,14 @@ function hintFor(setting) {
   const format = {
     list: name !== "variants" && "One per line",
     items: "One per line",
-    duration_ms: "Such as 30s or 2m",
+    duration_ms: name === "crossfade" ? "Such as 3s" : "Such as 30s or 2m",
     duration_s: "Such as 1h or 7d",
   }[kind];
   const defaultShowsFormat = /^\d/.test(setting.default ?? "");
   const sentences = [
     HELP[name] ?? help,
     !defaultShowsFormat && format,
-    setting.default && `Default: ${setting.default}`,
+    setting.default && `Default: ${{ true: "on", false: "off" }[setting.default] ?? setting.default}`,
     isOwnerOnly(setting) && "Only an owner may set it",
   ];
   return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Allowed: ${limits}.` : ""}`;
