@@ -110,6 +110,32 @@ class StationsTest(support.BrowserTest):
         stored = self.cluster.request(f"/api/v1/tracks/{track['id']}", headers=self.cluster.log_in())[2]
         self.assertEqual(json.loads(stored)["mount"], "/folk.mp3")
 
+    def test_station_takes_its_shared_music_with_its_playlists(self) -> None:
+        cluster = self.cluster
+        cluster.add_track("Soul/One.wav", support.noise_wav(3), cluster.log_in())
+        cluster.radioctl("playlist", "create", "a-soul", "--folder", "Soul")
+        cluster.radioctl("playlist", "create", "b-day", "--clock", "a-soul")
+        for mount in ("/soul.mp3", "/other.mp3"):
+            cluster.create_mount(mount, "--playlist", "b-day")
+        page = self.open("music/playlist/b-day")
+        page.get_by_label("Belongs to").select_option("/soul.mp3")
+        press(page, "Save playlist")
+        expect(page.get_by_text("Another mount plays b-day")).to_be_visible()
+        cluster.radioctl("edit-mount", "/other.mp3", "--clear", "playlist")
+
+        page = self.open("music?folder=Soul")
+        dialog = page.get_by_role("dialog")
+        press(page, "Move or rename folder")
+        dialog.get_by_label("Belongs to").select_option("/soul.mp3")
+        expect(dialog).to_contain_text("cannot play tracks that belong to it: b-day, a-soul.")
+        press(dialog, "Give them to the mount")
+        expect(dialog).not_to_contain_text("cannot play")
+        press(dialog, "Save")
+        expect(page.get_by_role("row").filter(has_text="Soul/One.wav")).to_contain_text("Only for /soul.mp3")
+        cluster.radioctl("library", "edit", "--folder", "Soul", "--share")
+        shared = cluster.radioctl_json("playlist", "edit", "a-soul", "--share")["playlist"]
+        self.assertFalse(shared["mount"])
+
     def test_podcast_gets_uploaded_episodes(self) -> None:
         cluster = self.cluster
         cluster.create_mount("/talk.mp3")

@@ -2,6 +2,7 @@
 
 import { h, setText } from "../../lib/dom.js";
 import { button, card, showError } from "../../lib/ui.js";
+import { sharedPlaylistsNotice } from "./owner.js";
 import { uploadProgress } from "./upload-progress.js";
 import { uploads } from "./uploads.js";
 
@@ -84,6 +85,7 @@ export function dropCard(page, owner, onIdle) {
     "MP3, AAC, M4A, Ogg, FLAC, WAV and more. A file replaces the audio of the track at the same path.";
   const element = card(
     { title: "Add music", description, actions: owner.element },
+    sharedPlaylistsNotice(owner.control),
     h(
       "div",
       { class: "music-drop" },

@@ -140,12 +140,12 @@ async function chosenFields(playlist, owner, signal) {
 /**
  * The selection's values are in `fields`, unless it is hidden. `readSettings` has the values that then apply.
  * @param {Api.PlaylistInfo | undefined} playlist
- * @param {HTMLSelectElement} ownerControl The choice of the mount that a new playlist belongs to.
+ * @param {HTMLSelectElement} ownerControl The choice of the mount that the playlist belongs to.
  * @param {import("../parts/settings-form.js").SettingsForm} fields
  * @param {AbortSignal} signal
  */
 export async function contentFields(playlist, ownerControl, fields, signal) {
-  const owner = () => playlist?.mount ?? ownerControl.value;
+  const owner = () => ownerControl.value;
   const [chosen, playlists] = await Promise.all([
     chosenFields(playlist, owner, signal),
     api.all("playlists", { signal }),

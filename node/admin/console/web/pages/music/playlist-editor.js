@@ -37,7 +37,7 @@ export async function playlistEditor({ params, query, signal }, mounts) {
   const header = pageHeader(playlist?.name ?? "New playlist", {
     description: playlist && (playlist.mount ? `A playlist of ${playlist.mount}.` : "A shared playlist."),
   });
-  const owner = ownerChoice(mounts, query.get("mount"));
+  const owner = ownerChoice(mounts, playlist?.mount ?? query.get("mount"));
   if (!owner || (playlist && !canManage(playlist)))
     return [header, notice("info", "Your role cannot change this playlist.")];
   const settings = playlist?.settings ?? { shuffle: true };
@@ -47,6 +47,7 @@ export async function playlistEditor({ params, query, signal }, mounts) {
   const read = () => {
     const values = formValues(element);
     return {
+      mount: values.mount,
       content: { ...content.read(), skip_unknown: true },
       settings: { ...content.readSettings(), ...fields.read(), ...role.read(values), ...times.read(values) },
     };
@@ -58,14 +59,15 @@ export async function playlistEditor({ params, query, signal }, mounts) {
   const save = ({ name, etag }, now) => {
     const hasNewContent = JSON.stringify(now.content) !== JSON.stringify(loaded.content);
     const body = { ...fields.changes(loaded.settings, now.settings), content: hasNewContent ? now.content : undefined };
-    return api.patch(apiPath("playlists", name), body, { etag }).catch(explainStale("this playlist"));
+    const mount = now.mount === loaded.mount ? undefined : now.mount;
+    return api.patch(apiPath("playlists", name), { ...body, mount }, { etag }).catch(explainStale("this playlist"));
   };
   /** @param {import("../../lib/form.js").Values} values */
-  const onSubmit = async ({ name, mount }) => {
+  const onSubmit = async ({ name }) => {
     const now = read();
     const reply = playlist
       ? await save(playlist, now)
-      : await api.post("playlists", { name: name.trim(), mount, ...now, settings: givenValues(now.settings) });
+      : await api.post("playlists", { name: name.trim(), ...now, settings: givenValues(now.settings) });
     toast(playlist ? `Saved ${playlist.name}.` : `Created ${name.trim()}. Put it on a mount to play it.`);
     if (reply.warnings.length > 0) toast(reply.warnings.slice(0, 3).map(errorText).join(" "), "warn");
     navigate(LIST_HREF);
@@ -73,8 +75,10 @@ export async function playlistEditor({ params, query, signal }, mounts) {
   /** @type {HTMLFormElement} */
   const element = form(
     { submit: playlist ? "Save playlist" : "Create playlist", onSubmit, actions: linkButton("Cancel", LIST_HREF) },
-    !playlist &&
-      card(null, h("div", { class: "fields" }, field("Name", input("name", { required: true })), owner.element)),
+    card(
+      null,
+      h("div", { class: "fields" }, !playlist && field("Name", input("name", { required: true })), owner.element),
+    ),
     card("Tracks", content.elements),
     card("Music or inserts", role.elements),
     card("Times", times.elements),

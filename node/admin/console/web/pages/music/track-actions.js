@@ -12,7 +12,7 @@ import { trackLabel, trackName } from "../parts/tracks.js";
 import { coverPicture } from "./cover.js";
 import { gainField, tagField } from "./fields.js";
 import { folderField } from "./folder-field.js";
-import { ownerChoices } from "./owner.js";
+import { ownerChoices, sharedPlaylistsNotice } from "./owner.js";
 import { cleanFolder, parentOf } from "./paths.js";
 import { report } from "./report.js";
 import { TAGS, commonText, tagEdit } from "./tags.js";
@@ -176,11 +176,13 @@ export async function giveTracks(selected, mounts) {
   const onSubmit = ({ mount }) =>
     applyEdit(tracks, { mount }, mount ? `Gave ${name} to ${mount}.` : `Shared ${name} with all mounts.`);
   const hint = "Only a mount's own playlists can play its tracks.";
+  const owner = select("mount", ownerChoices(mounts), tracks[0].mount);
   return report(
     await formDialog(
       { title: `Give ${name} to a mount`, submit: "Save", onSubmit },
       note,
-      field("Belongs to", select("mount", ownerChoices(mounts), tracks[0].mount), { hint }),
+      field("Belongs to", owner, { hint }),
+      sharedPlaylistsNotice(owner),
     ),
   );
 }
@@ -233,10 +235,12 @@ export async function moveFolder(folder, mounts) {
     return { to, text: `${to === folder ? "Changed" : "Moved"} ${plural(tracks, "track")}.`, warnings };
   };
   const hint = "Change its name, or pick the folder to move it into. Playlists that play the folder follow it.";
+  const owner = select("mount", [[KEEP_OWNER, "No change"], ...ownerChoices(mounts)]);
   const result = await formDialog(
     { title: `Move or rename ${folder}`, submit: "Save", onSubmit },
     folderField("New path", "to", { value: folder, hint, keepsName: true }),
-    field("Belongs to", select("mount", [[KEEP_OWNER, "No change"], ...ownerChoices(mounts)])),
+    field("Belongs to", owner),
+    sharedPlaylistsNotice(owner),
   );
   await report(result);
   return result?.to;
