@@ -165,7 +165,7 @@ fn unusable_setting_loses_no_item_and_admits_no_dj() {
     let folder = cluster.testbed.folder("audio");
     let mut station = backup::small(&folder);
     backup::add_people(&mut station, &folder);
-    station.update("station", 1, &json!({"short_name": "baía"}));
+    station.update("station", 1, &json!({"short_name": "baía", "enable_hls": false}));
     station.update("station_mounts", 1, &json!({"fallback_mount": "/low rate.mp3"}));
     station.row("station_mounts", json!({"id": 2, "station_id": 1, "name": "/low rate.mp3", "autodj_bitrate": 64}));
     station.update("podcast_episode", "first", &json!({"episode_number": 20_240_115}));
