@@ -143,7 +143,9 @@ fn fallback_plays_protected_audio_only_if_its_author_had_the_right() {
 #[test]
 fn file_of_another_mount_cannot_be_added() {
     let main = json!({"fallback": ["file:main.mp3", "file:both.mp3"], "cover": "file:main.png"});
-    let run = with_mounts(station(), &[("/main", main), ("/dj/b", json!({"intro": "file:both.mp3"}))]);
+    let mut run = with_mounts(station(), &[("/dj/b", json!({"intro": "file:both.mp3"}))]);
+    // A panel has the rights of every mount with its password, so this mount needs another one.
+    run.ok(Command::Put(put(&format!("{MOUNTS_PREFIX}/main"), &mount(main).replace("$argon2id$x", "$argon2id$y"))));
     let user = |name: &str| CallerIdentity::User { name: name.into(), auth_revision: run.machine.auth_revision() };
     let callers = [user("all"), user("dj"), CallerIdentity::Panel { mount: name("/dj/b"), name: "panel".into() }];
     for (settings, expected) in [
