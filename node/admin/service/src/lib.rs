@@ -21,6 +21,7 @@ mod files;
 mod grants;
 mod history;
 mod if_match;
+mod import_record;
 mod items;
 mod library;
 mod listening;

@@ -13,8 +13,8 @@ use tonic::Status;
 
 use crate::{
     cluster_settings::shown,
+    import_record,
     items::{Candidate, Content, Kind, Selection, State},
-    ops::import_record,
 };
 
 /// The key by which the history recognizes returning listeners.

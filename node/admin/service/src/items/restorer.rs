@@ -26,8 +26,7 @@ use super::{
 use crate::{
     Context, NoNode,
     error::{from_raft, from_refusal},
-    files, mounts,
-    ops::import_record,
+    files, import_record, mounts,
     service::view_now,
     settings,
 };

@@ -8,7 +8,6 @@ mod early_check;
 mod events;
 mod export;
 mod hooks;
-pub(crate) mod import_record;
 mod receivers;
 
 use autoradio_cluster::caller::Requester;
@@ -21,7 +20,7 @@ use tonic::{Request, Response, Status};
 
 pub(crate) use self::alerts::alerts_service;
 pub use self::early_check::authorize_apply;
-use super::service::AdminService;
+use super::{import_record, service::AdminService};
 
 #[tonic::async_trait]
 impl Ops for AdminService {

@@ -40,7 +40,7 @@ fn prefix(raft: &RaftHandle, installation: &str) -> Result<String, Status> {
     Ok(format!("{PREFIX}{installation}"))
 }
 
-pub(super) async fn read(
+pub(crate) async fn read(
     raft: &RaftHandle,
     request: &ReadImportRecordRequest,
 ) -> Result<ReadImportRecordReply, Status> {
@@ -61,7 +61,7 @@ pub(super) async fn read(
     Ok(ReadImportRecordReply { entries: entries.collect() })
 }
 
-pub(super) async fn write(
+pub(crate) async fn write(
     raft: &RaftHandle,
     request: WriteImportRecordRequest,
 ) -> Result<WriteImportRecordReply, Status> {
@@ -100,7 +100,7 @@ pub(crate) async fn restore(raft: &RaftHandle, entries: &[(Bytes, Bytes)]) -> Re
     Ok(())
 }
 
-pub(super) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
+pub(crate) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
     let djs = catalog.mounts.iter().flat_map(|(mount, it)| it.djs.iter().map(move |(name, dj)| (mount, name, dj)));
     let digests = djs.map(|(mount, name, dj)| DjDigest {
         mount: mount.to_string(),
