@@ -125,11 +125,12 @@ class StationsTest(support.BrowserTest):
 
         page = self.open("music?folder=Soul")
         dialog = page.get_by_role("dialog")
+        page.get_by_label("Belongs to").select_option("/soul.mp3")
         press(page, "Move or rename folder")
         dialog.get_by_label("Belongs to").select_option("/soul.mp3")
         expect(dialog).to_contain_text("cannot play tracks that belong to it: b-day, a-soul.")
         press(dialog, "Give them to the mount")
-        expect(dialog).not_to_contain_text("cannot play")
+        expect(page.get_by_text("cannot play tracks")).to_have_count(0)
         press(dialog, "Save")
         expect(page.get_by_role("row").filter(has_text="Soul/One.wav")).to_contain_text("Only for /soul.mp3")
         cluster.radioctl("library", "edit", "--folder", "Soul", "--share")

@@ -54,7 +54,7 @@ async function sharedPlaylistsOf(mount) {
  * @param {HTMLSelectElement} control The choice of the tracks' mount.
  */
 export function sharedPlaylistsNotice(control) {
-  const element = h("div", { hidden: true });
+  const element = h("div", { hidden: true, class: "music-shared-playlists" });
   const refresh = async () => {
     const mount = control.value;
     const playlists = mount.startsWith("/") && canManage({ mount: "" }) ? await sharedPlaylistsOf(mount) : [];
@@ -62,7 +62,8 @@ export function sharedPlaylistsNotice(control) {
     const give = async () => {
       for (const { name } of playlists) await api.patch(apiPath("playlists", name), { mount });
       control.focus();
-      await refresh();
+      // The page behind a dialog may show this notice too.
+      for (const shown of document.querySelectorAll(".music-shared-playlists")) shown.dispatchEvent(new Event("stale"));
     };
     const names = playlists.map(playlist => playlist.name).join(", ");
     const text = `These playlists of ${mount} are shared, so they cannot play tracks that belong to it: ${names}.`;
@@ -70,7 +71,9 @@ export function sharedPlaylistsNotice(control) {
     element.hidden = playlists.length === 0;
     fill(element, !element.hidden && notice("warn", h("p", {}, text), action));
   };
-  control.addEventListener("change", () => refresh().catch(showError));
-  refresh().catch(showError);
+  const update = () => refresh().catch(showError);
+  control.addEventListener("change", update);
+  element.addEventListener("stale", update);
+  update();
   return element;
 }
