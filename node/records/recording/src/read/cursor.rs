@@ -17,6 +17,8 @@ pub(crate) struct Cursor {
     last_seq: u64,
     /// The time before which blocks are skipped. It is 0 after the first block.
     from_ms: u64,
+    /// The failed copy that reaches furthest, and its error. Another copy may hold only the first of its frames.
+    failure: Option<(StoredFile, String)>,
 }
 
 impl Cursor {
@@ -28,18 +30,19 @@ impl Cursor {
         from_ms: u64,
     ) -> Self {
         let start = files.iter().find(|stored| stored.file.end_ms >= from_ms).map_or(0, |it| it.file.first_seq);
-        Self { mount, files: files.into(), next_seq: first_seq.max(start), last_seq, from_ms }
+        Self { mount, files: files.into(), next_seq: first_seq.max(start), last_seq, from_ms, failure: None }
     }
 
     /// The next blocks, or `None` at the end.
     pub(crate) async fn next(&mut self, shared: &Shared) -> Result<Option<Contents>, RecordingError> {
-        let (mut failure, mut has_searched) = (None::<(StoredFile, DataError)>, false);
+        let mut has_searched = false;
         while self.next_seq <= self.last_seq {
             let Some(stored) = self.best_copy(shared) else {
-                let near = failure.as_ref().map(|(stored, _)| stored).or(self.files.front()).map(|stored| stored.file);
+                let failure = self.failure.as_ref().filter(|(stored, _)| stored.file.last_seq >= self.next_seq);
+                let near = failure.map(|(stored, _)| stored).or(self.files.front()).map(|stored| stored.file);
                 let near = near.unwrap_or_default();
                 if std::mem::replace(&mut has_searched, true) {
-                    let reason = failure.map_or_else(|| "no copy was found".into(), |(_, error)| error.to_string());
+                    let reason = failure.map_or_else(|| "no copy was found".into(), |(_, error)| error.clone());
                     return Err(RecordingError::Unreadable {
                         mount: self.mount.clone(),
                         time: timestamp(near.start_ms),
@@ -60,7 +63,9 @@ impl Cursor {
                 Err(error) => {
                     tracing::debug!(mount = %self.mount, file = %stored.file, %error, "cannot read a copy of a recording");
                     self.files.retain(|other| *other != stored);
-                    failure = Some((stored, error));
+                    if self.failure.as_ref().is_none_or(|(other, _)| other.file.last_seq <= stored.file.last_seq) {
+                        self.failure = Some((stored, error.to_string()));
+                    }
                 }
             }
         }

@@ -185,6 +185,8 @@ fn damaged_and_lost_copies_are_refilled_and_an_archive_outage_loses_nothing() {
     let _ = cluster.radioctl_ok(1, &["edit-mount", &show.mount, "--clear", "record"]);
     let is_finished = |n| fs::read_dir(cluster.data_dir(n).join("recordings/open")).is_ok_and(|it| it.count() == 0);
     wait_until("the files are finished", STEP_TIMEOUT, || [1, 2].into_iter().all(is_finished).then_some(()));
+    // The second node may have stopped recording before the last frames reached it.
+    show.wait_for(&cluster, "both nodes have all frames", has_two_copies);
 
     let path = files(&cluster, 1).remove(0);
     let mut data = fs::read(&path).expect("the file is read");
