@@ -4,8 +4,8 @@
 //! lists the commands, and `command::Session`, which runs them. Text output is built in `render`, and errors and their
 //! exit codes are in `error::CliError`.
 
-mod api_tokens;
 mod alias;
+mod api_tokens;
 mod args;
 mod bans;
 mod bin;

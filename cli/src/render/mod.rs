@@ -1,8 +1,8 @@
 //! Formats replies as human-readable text. Performs no I/O.
 
+mod aliases;
 mod api_tokens;
 mod certificate;
-mod aliases;
 mod cluster_settings;
 mod dj;
 mod dns;
@@ -41,9 +41,9 @@ mod users;
 #[cfg(test)]
 pub(crate) mod example;
 
+pub(crate) use aliases::{alias, aliases};
 pub(crate) use api_tokens::{api_tokens, console_link_notes, new_api_token};
 pub(crate) use certificate::certificate;
-pub(crate) use aliases::{alias, aliases};
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use dns::{added_dns_record, deleted_dns_records, dns_records};

@@ -12,8 +12,7 @@ const NEWEST_KNOWN_VERSION: &str = "Version20260408060000";
 impl Planner<'_> {
     pub(super) fn note_remainder(&mut self) {
         let station = self.station;
-        let (frontend, backend) = (&station.frontend, &station.backend);
-        for key in backend.keys().filter(|key| key.starts_with("custom_config")) {
+        for key in station.backend.keys().filter(|key| key.starts_with("custom_config")) {
             self.note(
                 key,
                 "Liquidsoap code does not run here. Rebuild it with dayparts, clocks and \
@@ -33,6 +32,12 @@ impl Planner<'_> {
                 "There is no SFTP. Upload in the console, or use radioctl library sync.",
             );
         }
+        self.note_remaining_settings();
+    }
+
+    fn note_remaining_settings(&mut self) {
+        let station = self.station;
+        let (frontend, backend) = (&station.frontend, &station.backend);
         let is_processed =
             !matches!(backend.text("audio_processing_method").as_str(), "" | "none") || backend.flag("nrj");
         let has_branding = station.branding.keys().any(|key| key != "default_album_art_url");
