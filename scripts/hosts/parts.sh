@@ -179,10 +179,12 @@ do_what_is_mentioned() {
     run 1 'systemctl status autoradio-node' 'Status: '
     run 1 'radioctl check'
     run 1 'radioctl show-mount /live.mp3'
+    run 1 'radioctl show week /live.mp3'
     run 1 'radioctl auth disable'
     run 1 'radioctl --server 127.0.0.1 list-mounts' /live.mp3
     run 1 'cp /etc/icecast2/icecast.xml . && radioctl import icecast.xml --dry-run'
-    run 1 'radioctl dj create /live.mp3 anna && radioctl dj edit /live.mp3 anna --priority 5 && radioctl dj delete --yes /live.mp3 anna'
+    run 1 'radioctl dj create /live.mp3 anna && radioctl dj edit /live.mp3 anna --priority 5 && radioctl dj invite /live.mp3 anna >/dev/null'
+    run 1 'radioctl dj delete --yes /live.mp3 anna'
     run 1 'radioctl console' '/admin/#link='
     await 1 'radioctl source kick --yes /live.mp3'
     run 1 'radioctl drain host1 && radioctl undrain host1'
