@@ -38,7 +38,7 @@ test("a playlist's role names its own rule and times", () => {
   assert.equal(role({ shuffle: true, exclusive: true, requests: true }), "Shuffled, pauses the others, takes requests");
   assert.equal(role({ jingle_at_minute: 0, on_time: true }), "Inserts, at minute 0 of each hour, on the second");
   assert.equal(role({ insert_at_times: ["16:45"] }), "Inserts, at 16:45");
-  assert.equal(role({ jingle_every_songs: 1 }), "Inserts, after every song");
+  assert.equal(role({ jingle_every_songs: 1 }), "Inserts, after every track");
   assert.equal(role({ clock: ["a", "b", "a"] }), "Clock of 3 steps");
   assert.equal(role({ clock: ["a"], insert_every_ms: 20 * MINUTE_MS }), "Break of 1 step, every 20 min");
 });
