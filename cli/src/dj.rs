@@ -118,14 +118,10 @@ pub(crate) enum SourceCommand {
 #[derive(Debug, Serialize)]
 struct Dj {
     name: String,
-    priority: i32,
-    /// When the DJ's access starts, in milliseconds since the Unix epoch.
-    from_ms: Option<u64>,
-    until_ms: Option<u64>,
-    slots: Vec<String>,
+    #[serde(flatten)]
+    settings: DjSettings,
     shows: Vec<String>,
     on_air: bool,
-    settings: DjSettings,
     /// Present only when the password has just been generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
@@ -133,9 +129,10 @@ struct Dj {
 
 impl Dj {
     fn new(info: DjInfo, password: Option<String>) -> Self {
-        let settings = info.to_settings();
-        let DjInfo { name, priority, from_ms, until_ms, on_air, slots, shows, .. } = info;
-        Self { name, priority, from_ms, until_ms, slots, shows, on_air, settings, password }
+        // The field `priority` is never null.
+        let settings = DjSettings { priority: Some(info.priority), ..info.to_settings() };
+        let DjInfo { name, on_air, shows, .. } = info;
+        Self { name, settings, shows, on_air, password }
     }
 }
 
