@@ -22,6 +22,8 @@ trap stop_all EXIT
 
 # start NAME COMMAND…: runs a command in the background, with its output in NAME.out and NAME.err.
 start() {
+    # The background job opens its file later. Until then, a caller would read the output of the previous job.
+    : >"$1.out"
     "${@:2}" >"$1.out" 2>"$1.err" 3>&- &
     job[$1]=$!
 }
