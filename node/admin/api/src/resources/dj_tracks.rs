@@ -3,7 +3,6 @@
 use autoradio_proto::admin::ListTracksRequest;
 use axum::{extract::State, http::HeaderMap, response::Response};
 use serde::Deserialize;
-use tonic::Status;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -75,13 +74,8 @@ async fn download_dj_track(
     let session = session(&api, &login)?;
     let track = session.track(&track)?;
     let read = move |request| {
-        let (session, is_logged_in) = (session.clone(), login.is_current());
-        async move {
-            if !is_logged_in {
-                return Err(Status::unauthenticated("the login has ended"));
-            }
-            session.read_track(request).await
-        }
+        let session = session.clone();
+        async move { session.read_track(request).await }
     };
-    track_file(&track, &headers, read).await
+    track_file(&track, &headers, move || login.is_current(), read).await
 }

@@ -41,22 +41,19 @@ async fn download_track(
 ) -> Result<Response, Problem> {
     // A path could name another track by the time of the next read. The id and the time of the upload name the content.
     let track = find(&api, &login, track).await?;
+    let caller = login.clone();
     let read = move |request| {
-        let (api, is_logged_in, request) = (api.clone(), login.is_current(), login.request(request));
-        async move {
-            if !is_logged_in {
-                return Err(Status::unauthenticated("the login has ended"));
-            }
-            Ok(api.admin.read_track(request).await?.data)
-        }
+        let (api, request) = (api.clone(), caller.request(request));
+        async move { Ok(api.admin.read_track(request).await?.data) }
     };
-    track_file(&track, &headers, read).await
+    track_file(&track, &headers, move || login.is_current(), read).await
 }
 
-/// Responds with a track's file, or with the range of it that the headers request.
+/// Responds with a track's file, or with the range of it that the headers request. It breaks off when the login ends.
 pub(super) async fn track_file<F: Future<Output = Result<Bytes, Status>> + Send + 'static>(
     track: &TrackInfo,
     headers: &HeaderMap,
+    is_logged_in: impl Fn() -> bool + Send + 'static,
     read: impl Fn(ReadTrack) -> F + Send + 'static,
 ) -> Result<Response, Problem> {
     let name = track.paths.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
@@ -66,7 +63,10 @@ pub(super) async fn track_file<F: Future<Output = Result<Bytes, Status>> + Send 
     // The first read precedes the response, so that a missing permission or missing audio gets its own status.
     let offset = head.range(Some(headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
     let (id, added_ms) = (track.id.clone(), track.added_ms);
-    let read = move |offset| read(ReadTrack { track: id.clone(), added_ms, offset });
+    let read = move |offset| {
+        let part = is_logged_in().then(|| read(ReadTrack { track: id.clone(), added_ms, offset }));
+        async move { part.ok_or_else(|| Status::unauthenticated("the login has ended"))?.await }
+    };
     let first = read(offset);
     let first = first.await?;
     Ok(head.respond(Some(headers), |range| Body::from_stream(parts(range, first, read))))
