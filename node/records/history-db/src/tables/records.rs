@@ -2,6 +2,7 @@
 
 use rusqlite::{Connection, OptionalExtension, Row, ToSql, types::Null};
 
+use super::schema;
 use crate::{
     encoding,
     error::{Error, Result},
@@ -28,6 +29,9 @@ const FIRST_COLUMN: [usize; 6] = [9, 15, 21, 9, 9, 10];
 
 /// Inserts or replaces a record, which must be [bounded](Record::bounded).
 pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) -> Result<()> {
+    if matches!(record.detail, Detail::PlaylistPlay(..) | Detail::Insert(_) | Detail::Order(_)) {
+        schema::raise_version(db, schema::PROGRAMME_VERSION)?;
+    }
     let class_of = |end_ms: i64| CLASS_BOUNDS_MS.partition_point(|bound| *bound <= end_ms - record.start_ms) + 1;
     let class = record.end_ms.map_or(0, class_of) as i64;
     let crc = encoding::checksum(&(writer, seq, record))? as i32;

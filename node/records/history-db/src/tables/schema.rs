@@ -7,8 +7,11 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 use crate::error::{Error, Result};
 
 /// Migration `n` leads from version `n` to version `n + 1`. Never edit a released migration, not even its comments,
-/// because [`verify`] compares the text of the schema.
-pub(crate) const MIGRATIONS: &[&str] = &[include_str!("v1.sql")];
+/// because [`verify`] compares the text of the schema. An empty migration leads to a version that only adds kinds of
+/// records; see [`raise_version`].
+pub(crate) const MIGRATIONS: &[&str] = &[include_str!("v1.sql"), ""];
+/// The version that adds inserts, their orders, and the playlist of a play.
+pub(crate) const PROGRAMME_VERSION: usize = 2;
 /// "ARHI", for autoradio history.
 const APPLICATION_ID: i32 = 0x4152_4849;
 /// How long to wait for a lock that another process holds, such as the previous daemon during a restart.
@@ -29,9 +32,9 @@ pub(crate) fn open_writable(path: &Path, migrations: &[&str]) -> Result<Connecti
         "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON;
          PRAGMA journal_size_limit = 8388608; PRAGMA cell_size_check = ON;",
     )?;
-    if version(&db)? < migrations.len() {
+    if version(&db)? < required(migrations).len() {
         let transaction = db.transaction()?;
-        migrate(&transaction, migrations, version(&transaction)?)?;
+        migrate(&transaction, required(migrations), version(&transaction)?)?;
         transaction.commit()?;
     }
     Ok(db)
@@ -42,10 +45,21 @@ pub(crate) fn open_read_only(path: &Path) -> Result<Connection> {
     let db = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     db.busy_timeout(BUSY_TIMEOUT)?;
     db.execute_batch("PRAGMA cell_size_check = ON").map_err(schema_error)?;
-    if verify(&db, MIGRATIONS)? < MIGRATIONS.len() {
+    if verify(&db, MIGRATIONS)? < required(MIGRATIONS).len() {
         return Err(Error::Damaged("the file has lost its tables".to_owned()));
     }
     Ok(db)
+}
+
+/// The migrations up to the last one that changes the tables.
+fn required<'a>(migrations: &'a [&'a str]) -> &'a [&'a str] {
+    &migrations[..migrations.iter().rposition(|sql| !sql.is_empty()).map_or(0, |last| last + 1)]
+}
+
+/// Call this before writing a record that needs this version. An earlier release then refuses the file, instead of
+/// replacing it as damaged. Until that time, an upgraded node can go back to that release.
+pub(super) fn raise_version(db: &Connection, to: usize) -> Result<()> {
+    migrate(db, &MIGRATIONS[..to], version(db)?)
 }
 
 fn migrate(db: &Connection, migrations: &[&str], from: usize) -> Result<()> {

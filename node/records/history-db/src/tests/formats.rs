@@ -3,7 +3,10 @@
 use std::{fs, io::Write};
 
 use super::*;
-use crate::tables::schema::{self, MIGRATIONS};
+use crate::{
+    record::{Insert, Order},
+    tables::schema::{self, MIGRATIONS},
+};
 
 fn fixture(name: &str) -> Vec<u8> {
     fs::read(format!("fixtures/{name}")).unwrap()
@@ -16,7 +19,7 @@ fn sample() -> Node {
     let (start_ms, tags) = (T0 + 25 * HOUR, track(&["Björk", "One", "Album", "Label", "USRC17607839"]));
     let listener = open(listen_in("US", u64::MAX, start_ms, 0));
     dead.add([listener, record(start_ms, MINUTE, Detail::Play(tags)), show("ann", start_ms, HOUR)], start_ms + HOUR);
-    node.add([listen(1, start_ms, 2 * HOUR)], T0 + 3 * DAY);
+    node.add([listen(1, start_ms, 2 * HOUR), record(start_ms, 1, Detail::Order(Order::default()))], T0 + 3 * DAY);
     node.fetch(&dead);
     node.maintain(&keep_days(2), &UTC, T0 + 3 * DAY);
     node
@@ -85,6 +88,22 @@ fn fixtures_of_every_version_open_whole_and_accept_writes() {
         copy.store.apply(&Batch::decode(&fixture(&format!("v{version}.batch"))).unwrap()).unwrap();
         assert!(copy.store.import_day(&fixture(&format!("v{version}.day"))).unwrap());
         assert_eq!(listened_ms(&copy.stats(T0, T0 + 2 * DAY, By::Day).total), 36 * HOUR);
+    }
+}
+
+/// Version 1.0.0 replaces a file of version 1 as damaged if it finds one of these records.
+#[test]
+fn version_rises_with_the_first_record_that_needs_it() {
+    let version = |node: &Node| node.sql().query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0)).unwrap();
+    let play = Detail::PlaylistPlay(Track::default(), 7, "hits".into());
+    for detail in [play, Detail::Insert(Insert::default()), Detail::Order(Order::default())] {
+        let (mut node, mut copy) = (Node::with([listen(1, T0, HOUR), show("ann", T0, HOUR)]), Node::new(2));
+        copy.fetch(&node);
+        assert_eq!([version(&node), version(&copy)], [1, 1]);
+        node.add([Record { id: 99, ..record(T0, MINUTE, detail) }], T0 + DAY);
+        copy.fetch(&node);
+        assert_eq!([version(&node), version(&copy)], [2, 2]);
+        Reader::open(&copy.path).unwrap().check().unwrap();
     }
 }
 
