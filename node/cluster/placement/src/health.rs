@@ -263,6 +263,8 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
         "" | DNS_SERVING | DNS_IDLE => None,
         // DNS may be off on a node that is not a name server.
         DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
+        // A station that turns DNS off on every node uses records at its provider.
+        DNS_OFF if view.loads.values().all(|report| report.load.dns == DNS_OFF) => None,
         DNS_OFF => Some(format!(
             "is a name server of {domain}, but its DNS server is off: remove --dns-listen from that server's \
              options, or choose other name servers{}.",
@@ -370,6 +372,14 @@ mod tests {
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
         host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that server's options, or choose other name servers: radioctl cluster set nameservers.
         ");
+    }
+
+    #[test]
+    fn dns_may_be_off_on_every_node() {
+        let mut cluster = Example::nodes(2);
+        cluster.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
+        (1..=2).for_each(|node| cluster.load(node).dns = DNS_OFF.into());
+        assert_eq!(health(&cluster.view).status, HealthStatus::Healthy);
     }
 
     /// Regression test: during every election, the status advised starting the missing nodes.
