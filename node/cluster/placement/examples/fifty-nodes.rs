@@ -33,6 +33,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
         file: String::new(),
         has_waiting_source: false,
         waiting_djs: std::collections::BTreeSet::new(),
+        waits_until_ms: 0,
         is_leftover: false,
         has_hls_players: false,
         song: autoradio_placement::song::Song::default(),

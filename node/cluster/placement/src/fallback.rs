@@ -79,18 +79,24 @@ pub fn is_holder_suspect(view: &ClusterView, mount: &MountName, claim: &Claim) -
     node != view.me && (!has_fresh_report(view, node) || !can_supply(view, node) || is_forgotten)
 }
 
-/// Whether a source waits for this mount at any reachable node.
+/// Whether a source waits for this mount at any reachable node, even if it is early for its slot.
 #[must_use]
 pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
     alive_loads(view).any(|(_, load)| load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
 }
 
-/// Whether a source waits for this mount that may go on air now, which `is_open` decides for a DJ. A node's report does
-/// not show whether another source waits there beside its DJs.
-pub fn has_ready_source(view: &ClusterView, mount: &MountName, is_open: impl Fn(&str) -> bool) -> bool {
+/// Whether a source waits for this mount that may go on air now.
+#[must_use]
+pub fn has_ready_source(view: &ClusterView, mount: &MountName) -> bool {
+    has_source_within(view, mount, 0)
+}
+
+/// Whether a source waits for this mount that may go on air now, or within this time.
+#[must_use]
+pub fn has_source_within(view: &ClusterView, mount: &MountName, within_ms: u64) -> bool {
+    let latest_ms = view.now_ms().unwrap_or_default().saturating_add(within_ms);
     let mut logs = alive_loads(view).filter_map(|(_, load)| load.mounts.get(mount));
-    logs.any(|log| log.has_waiting_source && log.waiting_djs.is_empty())
-        || waiting_djs(view, mount).any(|dj| is_open(dj))
+    logs.any(|log| log.has_waiting_source && log.waits_until_ms <= latest_ms)
 }
 
 /// The DJs who wait for this mount at reachable nodes.

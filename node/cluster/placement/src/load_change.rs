@@ -65,6 +65,8 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting_djs: Option<BTreeSet<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    waits_until_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     is_leftover: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     has_hls_players: Option<bool>,
@@ -97,6 +99,7 @@ impl MountChange {
             file: if_changed(&before.file, &after.file),
             has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
             waiting_djs: if_changed(&before.waiting_djs, &after.waiting_djs),
+            waits_until_ms: if_changed(&before.waits_until_ms, &after.waits_until_ms),
             is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
             has_hls_players: if_changed(&before.has_hls_players, &after.has_hls_players),
             song: if_changed(&before.song, &after.song),
@@ -116,6 +119,7 @@ impl MountChange {
         set_if_some(&mut to.file, self.file);
         set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
         set_if_some(&mut to.waiting_djs, self.waiting_djs);
+        set_if_some(&mut to.waits_until_ms, self.waits_until_ms);
         set_if_some(&mut to.is_leftover, self.is_leftover);
         set_if_some(&mut to.has_hls_players, self.has_hls_players);
         set_if_some(&mut to.song, self.song);
@@ -221,6 +225,7 @@ mod tests {
                 title,
                 has_waiting_source: seq == 0,
                 waiting_djs: (seq == 0).then(|| "anna".into()).into_iter().collect(),
+                waits_until_ms: if seq == 0 { epoch } else { 0 },
                 is_leftover: seq == 1,
                 has_hls_players: seq == 2,
                 song: Song { started_ms: epoch, ..Song::default() },

@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::{
     ClusterView,
     eligibility::{alive_loads, is_alive},
+    fallback::has_ready_source,
     label::sorted_labels,
     log_holders::LogHolders,
     music,
@@ -108,7 +109,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         }
         (Kind::Nothing, Some(origin)) => why_no_frames(view, origin, kind_of(mount, origin).0),
         // A silent source waits for the mount while it is connected. The claim keeps its reason after the source has left.
-        (Kind::Fallback | Kind::Playout, Some(it)) if covers_silence(it) && !waiting_sources.is_empty() => {
+        (Kind::Fallback | Kind::Playout, Some(it)) if covers_silence(it) && has_ready_source(view, name) => {
             SILENT.into()
         }
         (Kind::Fallback, Some(origin)) if covers_silence(origin) => "the source disconnected".into(),
@@ -140,9 +141,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         },
         dj: (kind == Kind::Dj).then(|| label.to_owned()),
         since_ms,
-        for_s: since_ms.zip(own).map(|(since_ms, own)| {
-            own.cluster_time.map_or(own.clock_ms, |time| time.now_ms).saturating_sub(since_ms) / 1_000
-        }),
+        for_s: since_ms.zip(view.now_ms()).map(|(since_ms, now_ms)| now_ms.saturating_sub(since_ms) / 1_000),
         reason,
         detail: relay_failure.or(rejection).cloned().or(late_music.flatten()).map(|error| redact::urls_in(&error)),
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),

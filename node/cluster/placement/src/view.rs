@@ -51,6 +51,12 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
+    /// The cluster time of this node's last report.
+    pub(crate) fn now_ms(&self) -> Option<u64> {
+        let own = &self.loads.get(&self.me)?.load;
+        Some(own.cluster_time.map_or(own.clock_ms, |time| time.now_ms))
+    }
+
     /// A node's log of a mount, as of that node's last report.
     #[must_use]
     pub fn log(&self, node: NodeId, mount: &MountName) -> Option<&MountLoad> {
@@ -300,6 +306,10 @@ pub struct MountLoad {
     /// The DJs among the waiting sources. Earlier releases never report them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting_djs: BTreeSet<String>,
+    /// If all waiting sources are early for their slots, the cluster time at which the first slot starts; otherwise 0.
+    /// Earlier releases never report it.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub waits_until_ms: u64,
     /// Whether the node no longer needs the log, and is about to stop copying it. Other nodes do not choose such a node
     /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -310,6 +320,11 @@ pub struct MountLoad {
     /// The current song. Only the origin of a publicly listed mount reports it, and earlier releases never do.
     #[serde(skip_serializing_if = "Song::is_none")]
     pub song: Song,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl MountLoad {

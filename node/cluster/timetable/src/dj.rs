@@ -100,6 +100,12 @@ impl<'a> DjTimes<'a> {
         }
     }
 
+    /// The start of the slot for which the DJ is [early](Access::Early).
+    #[must_use]
+    pub fn early_for_ms(&self, zone: &TimeZone, now_ms: u64) -> Option<u64> {
+        self.periods_within(zone, now_ms, EARLY_MS).first().map(|period| period.start).filter(|start| *start > now_ms)
+    }
+
     /// Whether the DJ's slot has just started, so that a waiting source of this `rank` would be replaced at once.
     #[must_use]
     pub fn is_about_to_outrank(&self, rank: Rank, zone: &TimeZone, now_ms: u64) -> bool {

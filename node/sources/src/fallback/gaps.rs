@@ -7,7 +7,7 @@ use autoradio_media::{
     Cut, Format, Silence,
     playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
 };
-use autoradio_placement::{deadline::CHECK_INTERVAL, fallback::has_waiting_source};
+use autoradio_placement::{deadline::CHECK_INTERVAL, fallback::has_ready_source};
 use autoradio_stream::{GapFiller, logs::LiveMount};
 use tokio::time::timeout;
 
@@ -28,7 +28,7 @@ impl GapFiller for FallbackFiller {
     async fn fill(&self, live: &LiveMount, gap: Duration) -> Vec<Cut> {
         let ctx = &self.0;
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return Vec::new() };
-        if !mount.has_stand_in() && !has_waiting_source(&ctx.view.now(), live.name()) {
+        if !mount.has_stand_in() && !has_ready_source(&ctx.view.now(), live.name()) {
             return Vec::new();
         }
         let silence = silence(live, gap);

@@ -13,7 +13,6 @@ use autoradio_placement::{
     fallback,
 };
 use autoradio_stream::logs::LiveMount;
-use autoradio_timetable::{Access, DjTimes, cached_time_zone};
 
 /// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
 /// audio that listeners missed, which takes several round trips if it is on another continent. A transcoder
@@ -122,13 +121,8 @@ fn is_new(held_for: Duration, idle: Duration, resends: bool, deadline: Deadline)
 
 /// Whether a source could go on air that is no DJ of the show that began at `start_ms`. When the show's DJ has left, such
 /// a source leaves the mount to the show's content for a moment only.
-fn precedes_source(ctx: &Context, view: &ClusterView, name: &MountName, mount: &Mount, start_ms: u64) -> bool {
-    let (zone, now_ms) = (cached_time_zone(&ctx.raft.settings().zone()).ok(), ctx.clock.now_ms());
-    let is_open = |dj: &str| {
-        let access = DjTimes::of(mount, dj).zip(zone.as_ref()).map(|(times, zone)| times.access(zone, now_ms));
-        matches!(access, Some(Access::Open { .. }))
-    };
-    fallback::has_ready_source(view, name, is_open) && !ctx.playout.has_waiting_dj(name, start_ms)
+fn precedes_source(ctx: &Context, view: &ClusterView, name: &MountName, start_ms: u64) -> bool {
+    fallback::has_ready_source(view, name) && !ctx.playout.has_waiting_dj(name, start_ms)
 }
 
 /// A mount that may need its fallback.
@@ -216,8 +210,7 @@ impl Vacancy {
         if is_dj_next && cause.is_off_air(deficit, buffer) {
             return None;
         }
-        let is_urgent =
-            |ms| is_starting(ms) || (cause == Cause::Disconnected && precedes_source(ctx, view, name, mount, ms));
+        let is_urgent = |ms| is_starting(ms) || (cause == Cause::Disconnected && precedes_source(ctx, view, name, ms));
         let after = show_start_ms.is_some_and(is_urgent).then_some(Duration::ZERO).or(cause.delay(mount, buffer));
         let mut limit = cause.limit(after, buffer, deadline);
         // Another node's transcoder is about to continue the audio, so it gets the time that a stalled source would.

@@ -7,7 +7,7 @@ use autoradio_placement::{
     ClusterView,
     deadline::CHECK_INTERVAL,
     eligibility::is_alive,
-    fallback::{has_waiting_source, is_received},
+    fallback::{has_ready_source, is_received},
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
 use tokio::{
@@ -104,7 +104,7 @@ fn own_turn(
     let origin = catalog.origins.get(name).map(|claim| &*claim.origin);
     if job.must_wait(origin, now_ms) {
         // One waiting connection is enough. No claim tells the other nodes of it, so only the first node connects.
-        let is_needed = job.show.is_some() || !(job.relay.on_demand || has_waiting_source(view, name));
+        let is_needed = job.show.is_some() || !(job.relay.on_demand || has_ready_source(view, name));
         return (is_needed && turn(view, name, None) == Some(0)).then_some(Some(0));
     }
     let gone = match holder(ctx, view, catalog, name) {

@@ -107,8 +107,10 @@ impl Puller<'_> {
     /// Waits until the file may go on air, and skips the part whose time has passed. Returns the time of its first
     /// sample, or `None` if another node plays it.
     async fn prepare_file(&self, frames: &mut FileFrames) -> Option<u64> {
+        let (ctx, times) = (self.ctx(), self.show_times());
         // Playout fades out only for a source that waits.
-        let (ctx, times, _waiting) = (self.ctx(), self.show_times(), WaitingSource::new(&self.live, ""));
+        let mut waiting = WaitingSource::new(&self.live, "");
+        waiting.set_start(times.due_ms);
         let plays_elsewhere = |holder: Option<&Origin>| {
             self.claimed.is_none() && holder.is_some_and(|it| self.job.owns(it) && it.node != ctx.raft.node_id())
         };

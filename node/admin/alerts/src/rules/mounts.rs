@@ -7,6 +7,7 @@ use autoradio_machine::{Condition, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
     eligibility::is_alive,
+    fallback::has_ready_source,
     label::node_label,
     log_holders::LogHolders,
     music,
@@ -87,10 +88,9 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
         memory.aired.retain(|name, aired| mounts.contains_key(name) && aired.created == view.catalog.created(name));
     }
     memory.attended.retain(|_, end_ms| *end_ms > facts.now_ms);
-    let input_of = |name: &MountName| Some(&mounts.get(name)?.transcode.as_ref()?.source);
     let mut outputs = BTreeMap::<_, Vec<_>>::new();
     for name in transcoded(view) {
-        for input in successors(input_of(name), |input| input_of(input)).take(CHAIN_MAX) {
+        for input in inputs(view, name) {
             outputs.entry(input).or_default().push(name.clone());
         }
     }
@@ -108,7 +108,8 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
             Observed { name, mount, sound: sound(view, name, &now), playing: now, airtime, is_booked, affected };
         observed.remember(facts, &logs, memory);
         let is_input_off = || {
-            let input = input_of(name).and_then(|input| Some(playing(view, &logs, input, mounts.get(input)?)));
+            let input =
+                inputs(view, name).next().and_then(|input| Some(playing(view, &logs, input, mounts.get(input)?)));
             input.is_some_and(|input| input.kind == Kind::Nothing)
         };
         let is_idle = || mount.relay.as_ref().is_some_and(|relay| relay.on_demand) && logs.listeners(name) == 0;
@@ -134,14 +135,19 @@ fn transcoded(view: &ClusterView) -> impl Iterator<Item = &MountName> {
     view.catalog.mounts.iter().filter(|(_, mount)| mount.transcode.is_some()).map(|(name, _)| name)
 }
 
+/// The mounts from which this one is transcoded, the nearest first.
+fn inputs<'a>(view: &'a ClusterView, name: &MountName) -> impl Iterator<Item = &'a MountName> + use<'a> {
+    let input_of = |name: &MountName| Some(&view.catalog.mounts.get(name)?.transcode.as_ref()?.source);
+    successors(input_of(name), move |input| input_of(input)).take(CHAIN_MAX)
+}
+
 /// Gives each transcoded mount the outage of its input. Alerts report that only for the input.
 fn inherit_outages(view: &ClusterView, states: &mut BTreeMap<MountName, MountState>) {
-    let input_of = |name: &MountName| Some(&view.catalog.mounts.get(name)?.transcode.as_ref()?.source);
     for name in transcoded(view) {
         let is_out = |input: &&MountName| {
             states.get(*input).is_some_and(|it| matches!(it.kind, NoteKind::Outage | NoteKind::SilentSource))
         };
-        let input = successors(input_of(name), |input| input_of(input)).take(CHAIN_MAX).find(is_out);
+        let input = inputs(view, name).find(is_out);
         let has_stand_in = view.catalog.origins.get(name).is_some_and(|claim| claim.origin.is_stand_in());
         let Some((input, state)) = input.zip(states.get_mut(name)) else { continue };
         state.kind = match state.kind {
@@ -180,7 +186,7 @@ impl Observed<'_> {
     fn state(&self, view: &ClusterView, is_dead_air: bool) -> MountState {
         let origin = view.catalog.origins.get(self.name).map(|claim| &claim.origin);
         let has_silent_source = view.has_silent_source(self.name);
-        let is_covered = origin.is_some_and(|it| it.covers_dead_air()) && !self.playing.waiting_sources.is_empty();
+        let is_covered = origin.is_some_and(|it| it.covers_dead_air()) && has_ready_source(view, self.name);
         let kind = match self.sound {
             Sound::Programme | Sound::Fallback => NoteKind::OnAir,
             Sound::Silence if has_silent_source => NoteKind::SilentSource,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, Origin, SharedMap, Topic, hex_id};
 use autoradio_placement::{
-    ClusterView, eligibility::is_alive, fallback::has_waiting_source, label::node_label, seeded_hash::mix,
+    ClusterView, eligibility::is_alive, fallback::has_source_within, label::node_label, seeded_hash::mix,
 };
 use autoradio_text::Title;
 
@@ -24,6 +24,8 @@ const SEEN_MS: u64 = 500;
 /// How long a silent source must be audible to count as on air again. A source that leaves stops being reported as
 /// silent a moment before its claim ends.
 const AUDIBLE_MS: u64 = 2_000;
+/// A source that leaves at most this long before the slot of a waiting source hands the mount over.
+const HAND_OVER_MS: u64 = 3_000;
 /// How many of a mount's ended claims are remembered. Only a claim from before a partition can return, and few others
 /// end during one.
 const ENDED_CLAIMS_MAX: usize = 16;
@@ -242,7 +244,7 @@ fn why_down(view: &ClusterView, mount: &MountName, ended: &Claim) -> Reason {
         Some(next) if is_programme(next) => Reason::Handover,
         Some(next) if next.origin.reason.contains("stalled") => Reason::Stalled,
         Some(next) if next.origin.reason.contains("unreachable") => Reason::Unreachable,
-        None if has_waiting_source(view, mount) => Reason::Handover,
+        None if has_source_within(view, mount, HAND_OVER_MS) => Reason::Handover,
         _ => Reason::Disconnected,
     }
 }

@@ -158,3 +158,22 @@ fn reason_tells_a_handover_from_an_outage_and_silence_counts_as_off_air() {
     example.view.catalog.origins.clear();
     assert_eq!(poll(&example), [(SourceDown, Reason::Unreachable)]);
 }
+
+#[test]
+fn source_that_leaves_long_before_the_slot_of_a_waiting_dj_hands_nothing_over() {
+    const NOW_MS: u64 = 1_800_000_000_000;
+    for (waits_until_ms, reason) in
+        [(0, Reason::Handover), (NOW_MS + 1_000, Reason::Handover), (NOW_MS + 20_000, Reason::Disconnected)]
+    {
+        let (mut example, mut announcer) = (Example::nodes(2), Announcer::default());
+        example.load(1).clock_ms = NOW_MS;
+        claim(&mut example, "/a", 7);
+        let log = example.log("/a", 2, 7, 1);
+        log.has_waiting_source = true;
+        log.waits_until_ms = waits_until_ms;
+        announcer.poll(&example.view(), 0);
+        example.view.catalog.origins.clear();
+        let reasons = Vec::from_iter(announcer.poll(&example.view(), 500).iter().map(|it| it.details.reason));
+        assert_eq!(reasons, [Some(reason)], "{waits_until_ms}");
+    }
+}

@@ -129,6 +129,8 @@ fn silence_is_the_reason_only_while_the_source_is_connected() {
         origin(&mut it).source = source.into();
         it.log("/a", 2, 7, 9).has_waiting_source = true;
         assert_eq!(of(&it).reason, SILENT);
+        it.log("/a", 2, 7, 9).waits_until_ms = u64::MAX;
+        assert_eq!(of(&it).reason, "the source disconnected", "only the next show's DJ waits");
         it.log("/a", 2, 7, 9).has_waiting_source = false;
         assert_eq!(of(&it).reason, "the source disconnected");
     }

@@ -229,6 +229,13 @@ impl Regulator {
         self.queue.needs_splice = true;
     }
 
+    /// Drops what a live source has sent while it was off air, up to the newest join point.
+    pub fn drop_covered_audio(&mut self) {
+        if self.state == State::Covered && self.kind != SourceKind::File {
+            self.queue.keep_newest(1);
+        }
+    }
+
     /// Whether an off-air source has new frames and can go on air.
     ///
     /// A source that was replaced by other audio must also have delivered its backlog, and must still be sending. The

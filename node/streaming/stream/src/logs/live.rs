@@ -480,6 +480,7 @@ impl LiveMount {
             file: self.slot.file(),
             has_waiting_source: self.slot.has_waiting_source(),
             waiting_djs: self.slot.waiting_djs(),
+            waits_until_ms: self.slot.waits_until_ms(),
             is_leftover: self.copying.is_leftover(),
             has_hls_players: self.feeds.has_window(),
             // `Public::add_songs` fills in the song later.

@@ -34,6 +34,17 @@ fn show_starts_and_ends_on_time_without_a_majority() {
     assert!(show_ms.start.abs_diff(60_000) <= 1_000 && show_ms.end.abs_diff(120_000) <= 1_000, "{show_ms:?}");
 }
 
+/// The encoder leaves before the show, while the DJ is connected and checks their sound.
+#[test]
+fn audio_from_before_a_show_does_not_fill_the_gap_at_its_start() {
+    for (fallback, left_ms) in [(Fallback::None, 58_000), (Fallback::None, 55_000), (Fallback::Silence, 58_500)] {
+        let sources = mount(MP3, encoder('D').on_nodes([2]).show_in_minutes(1..2)).standby(encoder('A').on_nodes([1]));
+        let report = cluster(2).mount(sources.fallback(fallback)).episode([(Absence('A'), left_ms..70_000)]).run();
+        let show = report.listener('D', 1).runs.iter().find(|run| run.letter == 'D').expect("the DJ goes on air");
+        assert!((59_700..61_500).contains(&show.audio_ms.start), "{left_ms}: {:?}", show.audio_ms);
+    }
+}
+
 #[test]
 fn playlist_continues_after_a_show() {
     cluster(2)
@@ -90,6 +101,35 @@ fn file_of_a_show_leaves_the_mount_to_its_waiting_dj() {
 #[test]
 fn file_of_a_show_follows_its_dj_although_an_encoder_waits() {
     run_show_with_file(2, 70);
+}
+
+/// The encoder waits on the same node as the DJ of the next show.
+#[test]
+fn dj_who_is_early_does_not_hide_a_waiting_encoder() {
+    const FILE: Track = Track::new("talk/Dora - Talk.wav", 900, 60, "");
+    const SHOW: &[&str] =
+        &["show", "create", RADIO, "Talk", "--slot=Sun 01:53-01:54", "--dj=dj-d", "--track", FILE.path];
+    const NEXT: &[&str] = &["show", "create", RADIO, "Later", "--slot=Sun 01:55-01:56", "--dj=dj-b"];
+    let source = |letter, connected_s, on_air_s| Live { letter, is_dj: letter != 'E', node: 1, connected_s, on_air_s };
+    cluster(2).run_script(&Script {
+        tracks: &[FILE],
+        playlists: &[],
+        sources: vec![
+            source('B', 40..120, Vec::new()),
+            source('D', 45..70, vec![(60, 70)]),
+            source('E', 20..120, vec![(20, 60)]),
+        ],
+        events: vec![
+            (0, Event::Command(SHOW)),
+            (0, Event::Command(NEXT)),
+            (50, Event::Listen(RADIO)),
+            (80, Event::StopListening(RADIO)),
+        ],
+        orders: Vec::new(),
+        music: &[(0, &[""])],
+        show_changes_s: &[],
+        cycles: &[],
+    });
 }
 
 /// The DJs of one show change within a second, while the DJ of the next show is already connected.

@@ -85,6 +85,14 @@ impl Source {
     }
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Waiter {
+    /// Empty for a source that is no DJ.
+    dj: String,
+    /// The cluster time before which the source may not go on air, or 0.
+    start_ms: u64,
+}
+
 /// A mount's local source, and the sources that wait for its slot.
 #[derive(Debug, Default)]
 pub struct SourceSlot {
@@ -95,8 +103,7 @@ pub struct SourceSlot {
     file: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     pending_titles: Mutex<BTreeMap<String, Title>>,
-    /// The DJ of each waiting source. The name is empty for a source that is no DJ.
-    waiting_sources: Mutex<Vec<String>>,
+    waiting_sources: Mutex<Vec<Waiter>>,
     chosen_epoch: AtomicU64,
     needs_merge: AtomicBool,
 }
@@ -173,14 +180,22 @@ impl SourceSlot {
 
     /// The DJs among the waiting sources.
     pub fn waiting_djs(&self) -> BTreeSet<String> {
-        self.waiting_sources.lock().expect(UNPOISONED).iter().filter(|dj| !dj.is_empty()).cloned().collect()
+        let dj_of = |waiter: &Waiter| (!waiter.dj.is_empty()).then(|| waiter.dj.clone());
+        self.waiting_sources.lock().expect(UNPOISONED).iter().filter_map(dj_of).collect()
     }
 
-    fn remove_waiting_source(&self, dj: &str) {
+    /// The cluster time before which none of the waiting sources may go on air, or 0.
+    pub(super) fn waits_until_ms(&self) -> u64 {
+        self.waiting_sources.lock().expect(UNPOISONED).iter().map(|waiter| waiter.start_ms).min().unwrap_or(0)
+    }
+
+    /// Removes a waiting source, and adds `new` in the same step.
+    fn replace_waiter(&self, old: &Waiter, new: Option<Waiter>) {
         let mut waiting = self.waiting_sources.lock().expect(UNPOISONED);
-        if let Some(index) = waiting.iter().position(|it| it == dj) {
+        if let Some(index) = waiting.iter().position(|it| it == old) {
             waiting.swap_remove(index);
         }
+        waiting.extend(new);
     }
 
     /// Stores a waiting source's title until that source goes on air.
@@ -284,20 +299,30 @@ impl Drop for SourceHandle {
 #[derive(Debug)]
 pub struct WaitingSource {
     live: Arc<LiveMount>,
-    dj: String,
+    waiter: Waiter,
 }
 
 impl WaitingSource {
     /// Counts a waiting source of the mount until the guard is dropped. `dj` is empty for a source that is no DJ.
     pub fn new(live: &Arc<LiveMount>, dj: &str) -> Self {
-        live.slot.waiting_sources.lock().expect(UNPOISONED).push(dj.to_owned());
-        Self { live: live.clone(), dj: dj.to_owned() }
+        let waiter = Waiter { dj: dj.to_owned(), start_ms: 0 };
+        live.slot.waiting_sources.lock().expect(UNPOISONED).push(waiter.clone());
+        Self { live: live.clone(), waiter }
+    }
+
+    /// Records the cluster time before which the source may not go on air. 0 means that it may at any time.
+    pub fn set_start(&mut self, start_ms: u64) {
+        if start_ms != self.waiter.start_ms {
+            let waiter = Waiter { start_ms, ..self.waiter.clone() };
+            self.live.slot.replace_waiter(&self.waiter, Some(waiter.clone()));
+            self.waiter = waiter;
+        }
     }
 }
 
 impl Drop for WaitingSource {
     fn drop(&mut self) {
-        self.live.slot.remove_waiting_source(&self.dj);
+        self.live.slot.replace_waiter(&self.waiter, None);
     }
 }
 

@@ -190,13 +190,20 @@ impl Pump {
         (!may_send).then_some(EndReason::Revoked)
     }
 
-    /// Checks the schedule. A DJ whose slot has ended, and whose next slot starts soon, goes off air and waits for it.
     async fn check_schedule(&mut self, catalog: &Catalog) {
         if self.origin.is_show_content() {
             let was_early = self.schedule.is_early();
             let now_ms = self.schedule.check_relay(self.claims.context(), &self.origin);
             self.origin.since_ms = if was_early { Some(now_ms) } else { self.origin.since_ms };
         }
+        self.check_dj_schedule(catalog).await;
+        if let Some(standby) = &mut self.standby {
+            standby.set_start(self.schedule.start_ms());
+        }
+    }
+
+    /// A DJ whose slot has ended, and whose next slot starts soon, goes off air and waits for it.
+    async fn check_dj_schedule(&mut self, catalog: &Catalog) {
         let Some(mount) = catalog.mounts.get(self.live.name()) else { return };
         let Some(times @ DjTimes { dj, .. }) = DjTimes::of(mount, &self.origin.dj) else { return };
         let (was_early, on_air) = (self.schedule.is_early(), self.is_on_air().then_some(&self.origin));
@@ -207,6 +214,10 @@ impl Pump {
         }
         if was_early {
             self.origin.since_ms = Some(now_ms);
+        }
+        // The audio from before the slot would fill the mount's gap, and may be a sound check.
+        if was_early && !self.schedule.is_early() && !self.is_mount_flowing() {
+            self.output.regulator().drop_covered_audio();
         }
         // The rank of a source on air is part of its claim, so an edit applies when the source next goes on air.
         if !self.is_on_air() {

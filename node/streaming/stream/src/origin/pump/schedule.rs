@@ -23,6 +23,8 @@ pub(crate) fn dj_priority(mount: &Mount, name: &str, dj: &Dj) -> i32 {
 /// The result of the latest check of a source's schedule.
 pub(super) struct Schedule {
     access: Access,
+    /// The start of the slot or show for which the source was last found to be early.
+    early_for_ms: Option<u64>,
     /// The time zone that was loaded last, and the result if this node knows it.
     zone: Option<(StationZone, Option<TimeZone>)>,
     /// The last access that was computed, with its mount and its second. Slots and shows begin and end on whole
@@ -36,7 +38,8 @@ pub(super) struct Schedule {
 
 impl Schedule {
     pub(super) fn new() -> Self {
-        Self { access: Access::Open { slot_start_ms: None }, zone: None, computed: None, holder: None, departure: None }
+        let access = Access::Open { slot_start_ms: None };
+        Self { access, early_for_ms: None, zone: None, computed: None, holder: None, departure: None }
     }
 
     pub(super) fn access(&self) -> &Access {
@@ -46,6 +49,11 @@ impl Schedule {
     /// Whether the source is waiting for its slot or show.
     pub(super) fn is_early(&self) -> bool {
         self.access == Access::Early
+    }
+
+    /// The cluster time before which the source may not go on air, or 0.
+    pub(super) fn start_ms(&self) -> u64 {
+        self.early_for_ms.filter(|_| self.is_early()).unwrap_or(0)
     }
 
     /// Updates the access, and returns the time of the check. `claimed` is the source's claim, if it has one.
@@ -72,6 +80,7 @@ impl Schedule {
     pub(super) fn check_relay(&mut self, ctx: &Context, origin: &Origin) -> u64 {
         let (now_ms, slot_start_ms) = (ctx.clock.now_ms(), origin.slot_start_ms);
         if self.is_early() || self.access.slot_start_ms().is_none() {
+            self.early_for_ms = slot_start_ms;
             self.access = if Some(now_ms) < slot_start_ms { Access::Early } else { Access::Open { slot_start_ms } };
         }
         now_ms
@@ -81,7 +90,14 @@ impl Schedule {
         let second = now_ms / 1_000;
         match &self.computed {
             Some((known, at, access)) if times.is_scheduled() && Arc::ptr_eq(known, mount) && *at == second => *access,
-            _ => self.computed.insert((mount.clone(), second, times.access(zone, now_ms))).2,
+            _ => {
+                let access = times.access(zone, now_ms);
+                if access == Access::Early {
+                    self.early_for_ms = times.early_for_ms(zone, now_ms);
+                }
+                self.computed = Some((mount.clone(), second, access));
+                access
+            }
         }
     }
 

@@ -8,14 +8,18 @@ use crate::logs::{LiveMount, WaitingSource};
 
 /// Exists while a source is off air.
 pub(super) struct Standby {
-    _counted: WaitingSource,
+    waiting: WaitingSource,
     /// On the clock that stops while the process is suspended.
     next_attempt: Duration,
 }
 
 impl Standby {
     pub(super) fn new(live: &Arc<LiveMount>, dj: &str, next_attempt: Duration) -> Self {
-        Self { _counted: WaitingSource::new(live, dj), next_attempt }
+        Self { waiting: WaitingSource::new(live, dj), next_attempt }
+    }
+
+    pub(super) fn set_start(&mut self, start_ms: u64) {
+        self.waiting.set_start(start_ms);
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {
