@@ -3,6 +3,17 @@
 //! After one large allocation is freed, glibc by default lets each of its arenas keep twice that size for good. It has
 //! up to eight arenas per core, and threads for blocking work visit them all. A station's node then grows by 100 MB
 //! within an hour, and one with video of 20 Mbit/s by 200 MB.
+//!
+//! glibc also keeps the free pages between allocations, so each arena stays as large as its busiest moment. That adds
+//! about 20 MB within two hours.
+
+use std::time::Duration;
+
+use tokio::{task::spawn_blocking, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+/// Trimming locks each arena for a moment, so it is rare.
+const TRIM_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Sets glibc's thresholds for large allocations, which also stops it from raising them.
 #[allow(unsafe_code, reason = "there is no safe interface to mallopt")]
@@ -17,6 +28,25 @@ pub(crate) fn return_large_allocations() {
                 tracing::debug!(option, "cannot set an option of the memory allocator");
             }
         }
+    }
+}
+
+/// Returns the free pages of all arenas at regular intervals, until `stop` is cancelled.
+pub(crate) async fn trim_regularly(stop: CancellationToken) {
+    while stop.run_until_cancelled(sleep(TRIM_INTERVAL)).await.is_some() {
+        if let Some(Err(error)) = stop.run_until_cancelled(spawn_blocking(trim)).await {
+            tracing::warn!(%error, "cannot return free memory to the system");
+        }
+    }
+}
+
+#[allow(unsafe_code, reason = "there is no safe interface to malloc_trim")]
+fn trim() {
+    #[cfg(target_env = "gnu")]
+    {
+        // SAFETY: the call takes no pointers, and is thread-safe.
+        let was_released = unsafe { libc::malloc_trim(0) } != 0;
+        tracing::trace!(was_released, "trimmed the memory allocator's arenas");
     }
 }
 
@@ -48,5 +78,18 @@ mod tests {
         };
         thread::scope(|scope| (0..THREADS).for_each(|_| drop(scope.spawn(work))));
         assert!(resident_kb() < before_kb + 2 * BUFFER_KB, "{before_kb} kB became {} kB", resident_kb());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn free_pages_between_allocations_are_returned() {
+        const BLOCK_KB: usize = 64;
+        let mut blocks = Vec::from_iter((0..2 * BUFFER_KB / BLOCK_KB).map(|_| black_box(vec![1_u8; BLOCK_KB << 10])));
+        blocks.iter_mut().step_by(2).for_each(|block| *block = Vec::new());
+        let (before_kb, stop) = (resident_kb(), CancellationToken::new());
+        let trimming = tokio::spawn(trim_regularly(stop.clone()));
+        sleep(TRIM_INTERVAL * 3 / 2).await;
+        assert!(resident_kb() + BUFFER_KB / 2 < before_kb, "{before_kb} kB became {} kB", resident_kb());
+        stop.cancel();
+        trimming.await.unwrap();
     }
 }

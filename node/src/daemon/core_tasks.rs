@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use super::{copied_folder_mark, startup};
-use crate::context::Context;
+use crate::{allocator, context::Context};
 
 /// Spawns the core tasks.
 pub(super) struct CoreTasks<'a> {
@@ -122,6 +122,10 @@ impl CoreTasks<'_> {
         context.supervisor.supervise("cluster change logger", logging, |(view, raft, chronicle), stop| {
             view::log_cluster_changes(view.clone(), raft.clone(), chronicle, stop)
         });
+    }
+
+    pub(super) fn trim_memory(&self) {
+        self.supervisor.supervise("memory trimmer", (), |(), stop| Box::pin(allocator::trim_regularly(stop)));
     }
 
     /// Publishes the reason to `fatal` when the node cannot continue.

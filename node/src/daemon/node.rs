@@ -253,6 +253,7 @@ impl Core {
         spawn.serve(listeners);
         spawn.consensus_tasks();
         spawn.reporting_tasks(views);
+        spawn.trim_memory();
         spawn.watch_fatal(fatal);
         if let Err(error) = node.finish_bootstrap(found.bootstrap).await {
             node.stop().await;
