@@ -158,17 +158,42 @@ impl Library {
         std::iter::once(playlist).chain(self.steps(playlist.1))
     }
 
-    /// The playlists of songs from which a mount's listeners may request, while `is_due` holds for them and their clock.
+    /// The playlists of songs from which a mount's listeners may request at some time of the week.
     #[must_use]
-    pub fn request_playlists<'a>(
+    pub fn request_playlists<'a>(&'a self, name: &MountName, mount: &'a Mount) -> Vec<NamedPlaylist<'a>> {
+        self.taking_requests(self.music_of(name, mount), |_| true)
+    }
+
+    /// Those that take requests at a time: `is_due` holds for them and their clock, and no exclusive playlist pauses them.
+    #[must_use]
+    pub fn due_request_playlists<'a>(
         &'a self,
         name: &MountName,
         mount: &'a Mount,
+        time_ms: u64,
         is_due: impl Fn(NamedPlaylist<'a>) -> bool,
     ) -> Vec<NamedPlaylist<'a>> {
+        let mut music = self.music_of(name, mount);
+        music.retain(|list| is_due(*list));
+        if music.iter().any(|(_, playlist)| playlist.exclusive && self.has_members(playlist, time_ms)) {
+            music.retain(|(_, playlist)| playlist.exclusive);
+        }
+        self.taking_requests(music, is_due)
+    }
+
+    /// A mount's playlists and clocks, without its inserts.
+    fn music_of<'a>(&'a self, name: &MountName, mount: &'a Mount) -> Vec<NamedPlaylist<'a>> {
         let own = mount.playlist.iter().filter_map(|it| Some((&it.name, self.playlist_for(&it.name, name)?)));
+        own.filter(|(_, playlist)| !playlist.is_insert()).collect()
+    }
+
+    fn taking_requests<'a>(
+        &'a self,
+        music: Vec<NamedPlaylist<'a>>,
+        is_due: impl Fn(NamedPlaylist<'a>) -> bool,
+    ) -> Vec<NamedPlaylist<'a>> {
         let mut found = Vec::new();
-        for (name, playlist) in own.filter(|own| !own.1.is_insert() && is_due(*own)) {
+        for (name, playlist) in music {
             let songs = self.with_steps((name, playlist)).filter(|(_, it)| !it.is_insert() && it.clock.is_empty());
             found.extend(songs.filter(|step| (playlist.requests || step.1.requests) && is_due(*step)));
         }

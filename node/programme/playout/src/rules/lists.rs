@@ -128,7 +128,7 @@ impl<'a> Lists<'a> {
         let listed = own.iter().map(|share| share.list).chain(of_shows);
         let used: BTreeMap<_, _> =
             listed.flat_map(|list| library.with_steps(list)).flat_map(|step| library.with_steps(step)).collect();
-        let requestable = library.request_playlists(name, mount, |_| true);
+        let requestable = library.request_playlists(name, mount);
         let for_requests = requestable.iter().map(|(_, playlist)| memory_ms(playlist, true));
         let memory_ms = used.values().map(|it| memory_ms(it, it.shuffle)).chain(for_requests).max().unwrap_or(0);
         let with_periods = used.iter().filter(|(_, playlist)| playlist.has_times() || playlist.restart);
@@ -253,7 +253,7 @@ impl<'a> Lists<'a> {
     /// The playlists from which listeners may request at a time.
     pub(super) fn requestable(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
         let Inputs { library, name, mount, .. } = *self.inputs;
-        library.request_playlists(name, mount, |list| self.is_due(list, time_ms))
+        library.due_request_playlists(name, mount, time_ms, |list| self.is_due(list, time_ms))
     }
 
     /// The playlist whose settings apply to a track that people have added: the first one that has songs.

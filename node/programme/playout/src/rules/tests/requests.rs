@@ -36,6 +36,17 @@ fn requests_need_a_playlist_that_allows_them() {
 }
 
 #[test]
+fn request_waits_for_the_end_of_an_exclusive_daypart() {
+    let mut station = station(true);
+    station.add("early", 10..19, 9, 100_000);
+    let daypart = Playlist { slots: slots("Mon 04:30-04:33"), exclusive: true, requests: true, ..plain() };
+    let mut station = station.with("early", daypart);
+    request(&mut station, &[6, 15]);
+    station.play(290, 10);
+    assert_eq!(station.order(), [15, 10, 6]);
+}
+
+#[test]
 fn requests_displace_no_insert_and_no_step_of_a_clock() {
     let mut station = Station::new("/a.mp3");
     station.add("songs", 0..9, 9, 100_000);

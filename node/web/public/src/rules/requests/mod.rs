@@ -5,10 +5,7 @@ pub(crate) mod limits;
 pub(crate) mod listing;
 pub(crate) mod panel;
 
-use autoradio_machine::{
-    Catalog, MountName,
-    library::{NamedPlaylist, PlaylistName},
-};
+use autoradio_machine::{Catalog, MountName, library::PlaylistName};
 use autoradio_placement::visibility::is_hidden;
 use autoradio_timetable::is_due;
 use jiff::tz::TimeZone;
@@ -93,14 +90,9 @@ pub(crate) fn addressed_mount(catalog: &Catalog, stations: &Stations, key: &str)
     (catalog.mounts.contains_key(&name) && !is_hidden(catalog, &name)).then_some(name)
 }
 
-fn playlists(catalog: &Catalog, name: &MountName, is_due: impl Fn(NamedPlaylist<'_>) -> bool) -> Vec<PlaylistName> {
-    let Some(mount) = catalog.mounts.get(name) else { return Vec::new() };
-    catalog.library.request_playlists(name, mount, is_due).into_iter().map(|(name, _)| name.clone()).collect()
-}
-
 /// Whether one of the mount's playlists allows requests, at any time of the week.
 pub(crate) fn is_enabled(catalog: &Catalog, name: &MountName) -> bool {
-    !playlists(catalog, name, |_| true).is_empty()
+    catalog.mounts.get(name).is_some_and(|mount| !catalog.library.request_playlists(name, mount).is_empty())
 }
 
 /// The playlists from which listeners may request now. Without the time zone, those with slots or dates are left out.
@@ -110,10 +102,12 @@ pub(crate) fn due_playlists(
     zone: Option<&TimeZone>,
     now_ms: u64,
 ) -> Vec<PlaylistName> {
-    playlists(catalog, name, |(_, playlist)| match zone {
+    let Some(mount) = catalog.mounts.get(name) else { return Vec::new() };
+    let due = catalog.library.due_request_playlists(name, mount, now_ms, |(_, playlist)| match zone {
         Some(zone) => is_due(playlist, zone, now_ms),
         None => !playlist.has_times(),
-    })
+    });
+    due.into_iter().map(|(name, _)| name.clone()).collect()
 }
 
 #[cfg(test)]

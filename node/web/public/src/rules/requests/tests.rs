@@ -112,6 +112,18 @@ fn only_fresh_songs_of_the_mounts_due_playlists_are_offered() {
 }
 
 #[test]
+fn exclusive_daypart_pauses_the_requests_of_other_playlists() {
+    let mut catalog = station();
+    let night = add_playlist(&mut catalog, "Night");
+    (night.slots, night.exclusive) = (Slot::parse_all(&["daily 22:00-23:00".into()]).unwrap(), true);
+    let offered = |catalog: &Catalog, now_ms| found(&index_at(catalog, now_ms), "");
+    assert_eq!(offered(&catalog, NOW_MS + 10 * HOUR_MS), [3, 2, 1], "an empty daypart pauses nothing");
+    add_track(&mut catalog, 5, "Night/1.mp3", ["Z", "Late", ""]);
+    assert_eq!(offered(&catalog, NOW_MS + 10 * HOUR_MS), [5]);
+    assert_eq!(offered(&catalog, NOW_MS), [3, 2, 1]);
+}
+
+#[test]
 fn song_in_two_playlists_is_listed_once_with_the_shorter_repeat_time() {
     let mut catalog = station();
     let best = add_playlist(&mut catalog, "Best");
