@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::library::TrackId;
+use autoradio_machine::{NodeId, library::TrackId};
 use tokio::time::Instant;
 
 use crate::rules::EncoderState;
@@ -44,6 +44,8 @@ pub(crate) struct TrackTrouble {
     local: Option<(Instant, BTreeSet<TrackId>)>,
     /// The digest of the reachable audio when all tracks were last tried again.
     retried_with: Option<u64>,
+    /// The nodes that were alive at the last check.
+    alive: Vec<NodeId>,
 }
 
 impl TrackTrouble {
@@ -66,15 +68,31 @@ impl TrackTrouble {
         self.local = None;
     }
 
-    /// Forgets all failures if the reachable audio has changed, as it does during a restore or when a node returns.
+    /// Forgets all failures if a node has returned. Its tracks would otherwise miss their times for another minute.
+    pub(crate) fn retry_if_node_returned(&mut self, alive: &[NodeId]) {
+        if alive.iter().any(|node| !self.alive.contains(node)) {
+            self.forget_failures();
+        }
+        alive.clone_into(&mut self.alive);
+    }
+
+    /// Forgets all failures if the reachable audio has changed, as it does during a restore.
     pub(crate) fn retry_if_changed(&mut self, digest: impl FnOnce() -> u64) {
         if self.tracks.is_empty() {
             return;
         }
         let retried_with = Some(digest());
         if retried_with != self.retried_with {
-            *self = Self { retried_with, ..Self::default() };
+            self.retried_with = retried_with;
+            self.forget_failures();
         }
+    }
+
+    fn forget_failures(&mut self) {
+        self.tracks.clear();
+        self.timed.clear();
+        self.in_a_row = 0;
+        self.local = None;
     }
 
     /// Attempts are spaced out if even the tracks on this node fail.
@@ -156,6 +174,19 @@ mod tests {
             trouble.playable(now).contains(id)
         });
         assert_eq!(is_retried, [true, false, true, false]);
+    }
+
+    #[test]
+    fn tracks_are_tried_again_when_a_node_returns_but_not_when_one_dies() {
+        let (mut trouble, now, id) = (TrackTrouble::default(), Instant::now(), TrackId(1));
+        trouble.retry_if_node_returned(&[1, 2, 3]);
+        trouble.failed(id, String::new(), false, now);
+        trouble.restrict_to([TrackId(2)].into(), now);
+        let is_retried = [&[1, 2][..], &[1], &[1, 3]].map(|alive| {
+            trouble.retry_if_node_returned(alive);
+            trouble.playable(now).contains(id)
+        });
+        assert_eq!(is_retried, [false, false, true]);
     }
 
     #[test]

@@ -6,8 +6,9 @@ use autoradio_audio_simulator::{
 };
 
 const SPOT: Track = Track::new("spots/Bakery.wav", 900, 6, "spots");
-const TRACKS: &[Track] =
-    &[Track::new("music/Anna - Red.wav", 300, 22, "music"), Track::new("music/Ben - Blue.wav", 500, 25, "music"), SPOT];
+const RED: Track = Track::new("music/Anna - Red.wav", 300, 22, "music");
+const BLUE: Track = Track::new("music/Ben - Blue.wav", 500, 25, "music");
+const TRACKS: &[Track] = &[RED, BLUE, SPOT];
 
 /// The spot is ordered for second 60.
 fn run_with_power_cut_at(second: u64) {
@@ -40,6 +41,36 @@ fn spot_airs_once_and_on_time_when_the_playing_node_dies_just_before_it() {
 #[test]
 fn spot_is_reported_whole_when_the_playing_node_dies_just_after_it() {
     run_with_power_cut_at(67);
+}
+
+/// Each track is on two of the three nodes, so the first one lacks a spot while it is alone.
+#[test]
+fn spots_air_on_time_soon_after_the_nodes_that_have_them_return() {
+    const GARAGE: Track = Track::new("spots/Garage.wav", 1_100, 4, "garage");
+    const HOTEL: Track = Track::new("spots/Hotel.wav", 1_300, 4, "hotel");
+    const MARKET: Track = Track::new("spots/Market.wav", 1_500, 4, "market");
+    cluster(3).run_script(&Script {
+        tracks: &[RED, BLUE, GARAGE, HOTEL, MARKET],
+        playlists: &[
+            &["music", "--folder=music"],
+            &["garage", "--track=spots/Garage.wav", "--insert-at-times=01:54", "--on-time"],
+            &["hotel", "--track=spots/Hotel.wav", "--insert-at-times=01:54:04", "--on-time"],
+            &["market", "--track=spots/Market.wav", "--insert-at-times=01:54:08", "--on-time"],
+        ],
+        sources: Vec::new(),
+        events: vec![
+            (25, Command(&["edit-mount", RADIO, "--playlist=music,garage,hotel,market"])),
+            (32, LoseMajority),
+            (85, Status("is passed over")),
+            (90, StartDeadNodes),
+            (105, Listen(RADIO)),
+            (140, StopListening(RADIO)),
+        ],
+        orders: vec![(120, &GARAGE, Start::OnTime), (124, &HOTEL, Start::OnTime), (128, &MARKET, Start::OnTime)],
+        music: &[(0, &["music"])],
+        show_changes_s: &[],
+        cycles: &[],
+    });
 }
 
 /// The successor's playout clock differs from the one by which the dead node had planned.
