@@ -1,6 +1,6 @@
 //! Chooses between runs that were on air at the same time, on different sides of a partition.
 
-use std::cmp::Ordering;
+use std::{cmp::Ordering, collections::BTreeSet};
 
 use autoradio_media::LogLimits;
 
@@ -97,8 +97,13 @@ pub(super) fn drop_overlaps(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
             }
         }
     }
+    let successors: BTreeSet<_> = runs.iter().filter_map(|run| Some((run.continues?, run.start_ms))).collect();
+    let parts_of = |(run, covered): (Run, _)| {
+        let continued_ms = Vec::from_iter(successors.range((run.first(), 0)..=(run.last(), u64::MAX)).map(|it| it.1));
+        uncovered_parts(run, covered, &continued_ms)
+    };
     let mut chosen = Vec::<Run>::with_capacity(runs.len());
-    for part in runs.into_iter().zip(covered).flat_map(|(run, covered)| uncovered_parts(run, covered)) {
+    for part in runs.into_iter().zip(covered).flat_map(parts_of) {
         // Times order only the runs of different branches, because a clock may have been set back.
         let is_later = |other: &&Run| {
             other.start_ms > part.start_ms
@@ -112,8 +117,9 @@ pub(super) fn drop_overlaps(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
 }
 
 /// The parts of a run outside the covered times. The nodes' times for one moment differ by less than [`GAP_MS`], so a
-/// shorter hole is not filled, and a shorter overlap at the start is not cut off.
-fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>) -> Vec<Run> {
+/// shorter hole is not filled, and a shorter overlap at the start is not cut off. A shorter part stays only if it
+/// leads into the audio that follows it. `continued_ms` has the times at which the epochs begin that continue this run.
+fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>, continued_ms: &[u64]) -> Vec<Run> {
     if covered.is_empty() {
         return vec![run];
     }
@@ -123,7 +129,11 @@ fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>) -> Vec<Run> {
         let is_start_cut = free_ms >= run.start_ms + GAP_MS;
         let (start_ms, end_ms) = (if is_start_cut { free_ms } else { run.start_ms }, from_ms.min(run.end_ms));
         let is_end_cut = end_ms < run.end_ms;
-        let shortest_ms = if is_start_cut || is_end_cut { GAP_MS } else { 0 };
+        let is_continued = match is_end_cut {
+            true => start_ms < end_ms && continued_ms.contains(&end_ms),
+            false => continued_ms.iter().any(|next_ms| next_ms.abs_diff(end_ms) < GAP_MS),
+        };
+        let shortest_ms = if (is_start_cut || is_end_cut) && !is_continued { GAP_MS } else { 0 };
         if from_ms.saturating_sub(free_ms) >= GAP_MS && end_ms > free_ms && end_ms >= start_ms + shortest_ms {
             let mut part = run.clone();
             (part.start_ms, part.end_ms, part.is_start_cut, part.is_end_cut) =

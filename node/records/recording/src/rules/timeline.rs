@@ -29,7 +29,7 @@ pub(crate) struct Run {
     pub is_start_cut: bool,
     /// Whether the frames after `end_ms` are left out, for the same reason.
     pub is_end_cut: bool,
-    continues: Option<Position>,
+    pub(super) continues: Option<Position>,
     is_fallback: bool,
     source: Option<RecordedSource>,
     /// Sorted by their first frame.
@@ -69,6 +69,10 @@ impl Run {
         self.source = self.source.or(file.source);
         self.files.push(stored);
         true
+    }
+
+    pub(super) fn first(&self) -> Position {
+        Position { epoch: self.epoch, seq: self.first_seq }
     }
 
     pub(super) fn last(&self) -> Position {
@@ -257,6 +261,21 @@ pub(crate) mod tests {
     fn other_side_of_a_partition_fills_the_time_after_the_source_ends() {
         let files = [file(1, 5, (0, 149), 0), after(file(2, 7, (0, 99), 100), 5, 99, true)];
         assert_eq!(seconds(&files), [(5, 0, 150), (7, 150, 200)]);
+    }
+
+    #[test]
+    fn short_part_of_the_other_side_stays_if_the_next_epoch_continues_it() {
+        let [former, other] = [ranked(file(1, 5, (0, 129), 0), 0), branch(7, (5, 99), 100, 32, 0)];
+        assert_eq!(seconds(&[former, other]), [(5, 0, 130)]);
+        let files = [former, other, branch(9, (7, 31), 132, 60, 10)];
+        assert_eq!(seconds(&files), [(5, 0, 130), (7, 130, 132), (9, 132, 192)]);
+        assert!(runs(files.to_vec()).windows(2).all(|pair| pair[1].gap_after(&pair[0]).is_none()));
+
+        let files = [ranked(file(1, 5, (0, 99), 0), 0), branch(7, (5, 99), 100, 30, 0), branch(9, (7, 1), 102, 60, 10)];
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 102), (9, 102, 162)]);
+        let files =
+            [files[0], branch(7, (5, 99), 100, 2, 0), branch(8, (7, 1), 102, 9, 0), branch(9, (5, 99), 101, 60, 10)];
+        assert_eq!(seconds(&files), [(5, 0, 100), (9, 101, 161)], "the epoch that continues it has lost too");
     }
 
     #[test]
