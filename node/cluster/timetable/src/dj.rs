@@ -35,12 +35,21 @@ pub enum Access {
         slot_start_ms: Option<u64>,
     },
     /// A slot starts within [`EARLY_MS`]. The DJ may connect, but stays off air.
-    Early,
+    Early {
+        /// When the slot starts; `None` while this node does not know the time or its zone.
+        slot_start_ms: Option<u64>,
+    },
     /// The DJ may not connect.
     Closed,
 }
 
 impl Access {
+    /// Whether the DJ is waiting for a slot.
+    #[must_use]
+    pub fn is_early(self) -> bool {
+        matches!(self, Self::Early { .. })
+    }
+
     /// When the current slot began, if there is one.
     #[must_use]
     pub fn slot_start_ms(self) -> Option<u64> {
@@ -95,15 +104,11 @@ impl<'a> DjTimes<'a> {
             Some(period) if period.start <= now_ms => {
                 Access::Open { slot_start_ms: is_scheduled.then_some(period.start) }
             }
-            Some(period) if is_scheduled && period.start - now_ms <= EARLY_MS => Access::Early,
+            Some(period) if is_scheduled && period.start - now_ms <= EARLY_MS => {
+                Access::Early { slot_start_ms: Some(period.start) }
+            }
             _ => Access::Closed,
         }
-    }
-
-    /// The start of the slot for which the DJ is [early](Access::Early).
-    #[must_use]
-    pub fn early_for_ms(&self, zone: &TimeZone, now_ms: u64) -> Option<u64> {
-        self.periods_within(zone, now_ms, EARLY_MS).first().map(|period| period.start).filter(|start| *start > now_ms)
     }
 
     /// Whether the DJ's slot has just started, so that a waiting source of this `rank` would be replaced at once.

@@ -81,7 +81,7 @@ fn dj_may_connect_an_hour_early() {
     let open = Access::Open { slot_start_ms: Some(ms("01-05T19:00")) };
     for (now, expected) in [
         ("01-05T17:59", Access::Closed),
-        ("01-05T18:00", Access::Early),
+        ("01-05T18:00", Access::Early { slot_start_ms: open.slot_start_ms() }),
         ("01-05T19:00", open),
         ("01-05T20:59", open),
         ("01-05T21:00", Access::Closed),
@@ -218,7 +218,7 @@ fn dj_may_send_during_their_slots_and_airtimes() {
     assert_eq!(anna.periods(&berlin(), ms("01-01T00:00"))[0], ms("02-23T19:00")..ms("02-23T20:00"));
     let found = ["17:59", "18:00", "19:00", "20:00"].map(|time| anna.access(&berlin(), ms(&format!("02-23T{time}"))));
     let open = Access::Open { slot_start_ms: Some(ms("02-23T19:00")) };
-    assert_eq!(found, [Access::Closed, Access::Early, open, Access::Closed]);
+    assert_eq!(found, [Access::Closed, Access::Early { slot_start_ms: open.slot_start_ms() }, open, Access::Closed]);
     mount.djs.insert("anna".into(), dj("Tue 18:00-20:00"));
     let anna = DjTimes::of(&mount, "anna").unwrap();
     assert_eq!(anna.periods(&berlin(), ms("02-23T00:00"))[0], ms("02-23T17:00")..ms("02-23T20:00"));

@@ -11,7 +11,6 @@ use autoradio_placement::{
 };
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_text::sanitize;
-use autoradio_timetable::Access;
 use tokio::time::{Instant, timeout};
 
 use super::{
@@ -65,7 +64,7 @@ impl Ingest {
             return Err(IngestError::Drained);
         }
         let live = ctx.logs.open(&request.mount, &ctx.raft.catalog());
-        let is_early = identity.access == Access::Early;
+        let is_early = identity.access.is_early();
         let origin = self.origin(&request, identity);
         let (mut control, titles) = new_control(ctx, origin.priority);
         if let Credentials::Transcoder { stop, .. } = request.credentials {

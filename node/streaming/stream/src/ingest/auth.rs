@@ -50,8 +50,8 @@ impl Identity {
 
     /// Whether this source would compete with `holder` for the mount, instead of replacing it or waiting.
     pub(super) fn is_rival_of(&self, holder: &Origin, from: IpAddr) -> bool {
-        let ties = self.access != Access::Early
-            && holder.rank() == Rank::of_source(self.priority, self.access.slot_start_ms());
+        let ties =
+            !self.access.is_early() && holder.rank() == Rank::of_source(self.priority, self.access.slot_start_ms());
         // Ignore a holder with the same address, because it may be this encoder's own broken connection.
         ties && holder.source != from.to_string()
     }

@@ -23,8 +23,6 @@ pub(crate) fn dj_priority(mount: &Mount, name: &str, dj: &Dj) -> i32 {
 /// The result of the latest check of a source's schedule.
 pub(super) struct Schedule {
     access: Access,
-    /// The start of the slot or show for which the source was last found to be early.
-    early_for_ms: Option<u64>,
     /// The time zone that was loaded last, and the result if this node knows it.
     zone: Option<(StationZone, Option<TimeZone>)>,
     /// The last access that was computed, with its mount and its second. Slots and shows begin and end on whole
@@ -39,7 +37,7 @@ pub(super) struct Schedule {
 impl Schedule {
     pub(super) fn new() -> Self {
         let access = Access::Open { slot_start_ms: None };
-        Self { access, early_for_ms: None, zone: None, computed: None, holder: None, departure: None }
+        Self { access, zone: None, computed: None, holder: None, departure: None }
     }
 
     pub(super) fn access(&self) -> &Access {
@@ -48,12 +46,12 @@ impl Schedule {
 
     /// Whether the source is waiting for its slot or show.
     pub(super) fn is_early(&self) -> bool {
-        self.access == Access::Early
+        self.access.is_early()
     }
 
     /// The cluster time before which the source may not go on air, or 0.
     pub(super) fn start_ms(&self) -> u64 {
-        self.early_for_ms.filter(|_| self.is_early()).unwrap_or(0)
+        if let Access::Early { slot_start_ms: Some(start_ms) } = self.access { start_ms } else { 0 }
     }
 
     /// Updates the access, and returns the time of the check. `claimed` is the source's claim, if it has one.
@@ -71,7 +69,11 @@ impl Schedule {
             Some(zone) => self.compute(mount, times, &zone, now_ms),
             None if is_time_known && until_ms.is_some_and(|until_ms| until_ms <= now_ms) => Access::Closed,
             // Without the time or its zone, the slot is unknown. Neither start nor end a show.
-            None => claimed.map_or(Access::Early, |origin| Access::Open { slot_start_ms: origin.slot_start_ms }),
+            None => match claimed {
+                Some(origin) => Access::Open { slot_start_ms: origin.slot_start_ms },
+                None if self.is_early() => self.access,
+                None => Access::Early { slot_start_ms: None },
+            },
         };
         now_ms
     }
@@ -80,8 +82,11 @@ impl Schedule {
     pub(super) fn check_relay(&mut self, ctx: &Context, origin: &Origin) -> u64 {
         let (now_ms, slot_start_ms) = (ctx.clock.now_ms(), origin.slot_start_ms);
         if self.is_early() || self.access.slot_start_ms().is_none() {
-            self.early_for_ms = slot_start_ms;
-            self.access = if Some(now_ms) < slot_start_ms { Access::Early } else { Access::Open { slot_start_ms } };
+            self.access = if Some(now_ms) < slot_start_ms {
+                Access::Early { slot_start_ms }
+            } else {
+                Access::Open { slot_start_ms }
+            };
         }
         now_ms
     }
@@ -92,9 +97,6 @@ impl Schedule {
             Some((known, at, access)) if times.is_scheduled() && Arc::ptr_eq(known, mount) && *at == second => *access,
             _ => {
                 let access = times.access(zone, now_ms);
-                if access == Access::Early {
-                    self.early_for_ms = times.early_for_ms(zone, now_ms);
-                }
                 self.computed = Some((mount.clone(), second, access));
                 access
             }
