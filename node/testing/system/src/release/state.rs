@@ -122,11 +122,9 @@ pub fn check_full_backup(release: &Release) {
 /// The release's run must stay the first generation when its tracks are gone from the cluster and from later runs.
 fn continue_backup(cluster: &Cluster) {
     // The leader reads an earlier release's tracks again in the background, which adds their checksums.
-    const LIST_WHEN_READ: &str = r#"for _ in $(seq 150); do
-        radioctl -o json library list | grep '"sha256": null' >/dev/null || exec radioctl -o json library list
-        sleep 0.2
-    done; echo 'the tracks were not read again' >&2; exit 1"#;
-    let tracks = || shell_ok(cluster, 1, LIST_WHEN_READ);
+    let when_read =
+        || Some(shell_ok(cluster, 1, "radioctl -o json library list")).filter(|it| !it.contains(r#""sha256": null"#));
+    let tracks = || wait_until("the tracks have been read again", TIMEOUT, when_read).0;
     let before = tracks();
     if before.contains("paths") {
         shell_ok(cluster, 1, "radioctl library delete --folder / --yes --purge");
