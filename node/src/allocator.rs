@@ -1,11 +1,11 @@
 //! Makes glibc return freed memory to the system.
 //!
 //! After one large allocation is freed, glibc by default lets each of its arenas keep twice that size for good. It has
-//! up to eight arenas per core, and threads for blocking work visit them all. A station's node then grows by 100 MB
-//! within an hour, and one with video of 20 Mbit/s by 200 MB.
+//! up to eight arenas per core, and threads for blocking work visit them all. Without fixed thresholds, a station's
+//! node would grow by 100 MB within an hour, and one with video of 20 Mbit/s by 200 MB.
 //!
-//! glibc also keeps the free pages between allocations, so each arena stays as large as its busiest moment. That adds
-//! about 20 MB within two hours.
+//! glibc also keeps the free pages between allocations, so each arena stays as large as its busiest moment. Without
+//! trimming, that would add about 20 MB within two hours.
 
 use std::time::Duration;
 
