@@ -1,6 +1,7 @@
 """Decodes what the station's long-lived listeners received, and checks it for silences, jumps and fragments."""
 
 from dataclasses import dataclass
+from itertools import zip_longest
 from pathlib import Path
 
 from soak_audio import read_player
@@ -101,8 +102,14 @@ def excuse(evidence: Evidence, when: float, player: str) -> str | None:
     return None
 
 
+def is_pause_before_news(gap: Heard, after: Heard | None) -> bool:
+    """A pause replaces the fragment of a song. The quiet end of the previous track may add to it."""
+    return gap.kind == "silence" and gap.length_s < SHORTEST_SONG_S + 0.5 and after is not None and after.text == "News"
+
+
 def flaws(heard: list[Heard]) -> list[tuple[Heard, str]]:
-    gaps = [it for it in heard if it.kind != "file" and it.length_s > LONGEST_S[it.kind]]
+    unexpected = [it for it, after in zip_longest(heard, heard[1:]) if not is_pause_before_news(it, after)]
+    gaps = [it for it in unexpected if it.kind != "file" and it.length_s > LONGEST_S[it.kind]]
     found = [(it, f"{it.kind} for {it.length_s:.1f} s") for it in gaps]
     files = [it for it in heard if it.kind == "file"]
     for before, it, after in zip(files, files[1:], files[2:], strict=False):

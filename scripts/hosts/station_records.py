@@ -99,7 +99,9 @@ def check_spots(evidence: Evidence, heard: list[Heard]) -> None:
             states, is_live = [it["state"] for it in found], any(show.covers(due, after_s=-1) for show in live)
             # A side of a partition that lacks the DJ plays the insert, and may leave it when the partition ends.
             is_split = any(it.covers(due, 300, 20) for it in evidence.during("partition")) and len(states) == 1
-            if states != ["missed" if is_live else "aired"] and not (is_live and is_split):
+            # A spot may begin while a DJ reconnects after a fault. It then airs again after the show.
+            is_repeated = states == ["cut", "aired"] and is_near(evidence, found[0]["time_ms"] / 1000, *FAULTS)
+            if states != ["missed" if is_live else "aired"] and not (is_live and (is_split or is_repeated)):
                 evidence.violation(due, f"the spots' report has {states} for {playlist}")
             elif playlist == "news" and abs(found[0]["time_ms"] / 1000 - due) > ON_TIME_S:
                 evidence.violation(due, f"the news was {found[0]['time_ms'] / 1000 - due:.1f} s late")
@@ -133,11 +135,13 @@ def check_timeline(evidence: Evidence, heard: list[Heard], silences: list[Heard]
 
 
 def check_previews(evidence: Evidence, heard: list[Heard]) -> None:
-    """A preview holds until a listener makes a request, or a source sends."""
+    """A preview holds until a listener makes a request, a source sends, or a partition ends."""
     changes = [it.start for it in evidence.during("request")]
     changes += [show.start for show in evidence.during("show") if show.subject != "Mix"]
     # The preview cannot know how long the next bulletin will be.
     changes += [it.end for it in heard if it.text == "News"]
+    # A node that is cut off passes over the tracks that it lacks, and its side may keep the mount.
+    changes += [it.end for it in evidence.during("partition")]
     errors_s = []
     for file in sorted((evidence.folder / "previews").iterdir()):
         made = float(file.name)
