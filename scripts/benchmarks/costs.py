@@ -1,18 +1,20 @@
 """The measured costs from which docs/operating/sizing.md is computed.
 
-After changing one, run `scripts/bench sizing --write`.
+CPU times are those of the slower processor in docs/benchmarks.md.
+After changing a cost, run `scripts/bench sizing --write`.
 """
 
 # Printed by `scripts/bench growth`: the base cost of a cluster member, without its peers.
 # A node that is the only member needs less CPU time, because its Raft timers stop.
 IDLE_CPU_PERCENT = 0.85
-IDLE_MEMORY_MB = 47
+# Printed by `scripts/bench single`.
+IDLE_MEMORY_MB = 62
 
 # Printed by `scripts/bench mounts`, below its table.
 # A stream is a mount that a node receives, or a copy that it sends to another node.
 STREAM_CPU_PERCENT = 0.0293
 # What a mount of 128 kbit/s takes on each node that holds it.
-MOUNT_MEMORY_MB = 0.537
+MOUNT_MEMORY_MB = 0.528
 
 # Printed by `scripts/bench growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
