@@ -85,18 +85,27 @@ def check_plays(evidence: Evidence, heard: list[Heard]) -> None:
     print(f"{len(evidence.during('request'))} requests")
 
 
+def previewed_as_missed(evidence: Evidence) -> set[float]:
+    """The ordered times about which a preview has warned, for example because a long song runs into a show."""
+    previews = (evidence.document(f"previews/{file.name}") for file in (evidence.folder / "previews").iterdir())
+    return {it["time_ms"] / 1000 for preview in previews for it in preview["problems"] if it["kind"] == "missed"}
+
+
 def check_spots(evidence: Evidence, heard: list[Heard]) -> None:
     rows = complete(evidence, "spots.json")["airings"]
     aired = [it for it in rows if it["state"] != "missed"]
     log = [Period("spot", "", it["time_ms"] / 1000, it["time_ms"] / 1000 + it["length_s"], it["title"]) for it in aired]
     check_log(evidence, "the spots' report", log, [it for it in heard if it.text.startswith(INSERTS)])
     live = [show for show in evidence.during("show") if show.subject != "Mix"]
+    warned = previewed_as_missed(evidence)
     for playlist, minutes in DUE_MINUTES.items():
         for due in range(int(evidence.run.start), int(evidence.run.end) - 300, 60):
             if (due - int(evidence.run.start)) // 60 % 60 not in minutes:
                 continue
             found = [it for it in rows if (it["playlist"], it["due_ms"]) == (playlist, due * 1000)]
             states, is_live = [it["state"] for it in found], any(show.covers(due, after_s=-1) for show in live)
+            if states == ["missed"] and due in warned and playlist != "news":
+                continue
             # A side of a partition that lacks the DJ plays the insert, and may leave it when the partition ends.
             is_split = any(it.covers(due, 300, 20) for it in evidence.during("partition")) and len(states) == 1
             # A spot may begin while a DJ reconnects after a fault. It then airs again after the show.
