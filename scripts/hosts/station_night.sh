@@ -21,7 +21,7 @@ station_save_state() {
         [plays]="radioctl -o csv history /live.mp3 $range"
         [spots]="radioctl -o csv spots /live.mp3 $range"
         [timeline]="radioctl -o json timeline /live.mp3 $range | sed -n '/\"entries\"/,/\"alerts\"/p'"
-        [recording]="radioctl recording get /live.mp3 --raw $range | sha256sum"
+        [recording.mp3]="radioctl recording get /live.mp3 --raw $range"
     )
     mkdir -p "$folder"
     for name in "${!commands[@]}"; do
@@ -32,7 +32,10 @@ station_save_state() {
 # station_is_unchanged NAME
 station_is_unchanged() {
     station_save_state "$1"
-    diff --recursive "$evidence/night/before" "$evidence/night/$1" || fail "the station has changed; see $evidence/night"
+    diff --recursive --exclude recording.mp3 "$evidence/night/before" "$evidence/night/$1" ||
+        fail "the station has changed; see $evidence/night"
+    python3 -B scripts/hosts/station_recording.py "$evidence"/night/{before,"$1"}/recording.mp3 ||
+        fail "the recording has changed; see $evidence/night"
     hear http://host3/live.mp3
     hear http://host3/low.mp3
 }
