@@ -164,21 +164,21 @@ impl Library {
         self.taking_requests(self.music_of(name, mount), |_| true)
     }
 
-    /// Those that take requests at a time: `is_due` holds for them and their clock, and no exclusive playlist pauses them.
+    /// A mount's playlists and clocks of songs that are due. An exclusive one that has songs pauses the ordinary ones.
     #[must_use]
-    pub fn due_request_playlists<'a>(
+    pub fn due_music<'a>(
         &'a self,
         name: &MountName,
         mount: &'a Mount,
-        time_ms: u64,
         is_due: impl Fn(NamedPlaylist<'a>) -> bool,
+        has_songs: impl Fn(NamedPlaylist<'a>) -> bool,
     ) -> Vec<NamedPlaylist<'a>> {
         let mut music = self.music_of(name, mount);
         music.retain(|list| is_due(*list));
-        if music.iter().any(|(_, playlist)| playlist.exclusive && self.has_members(playlist, time_ms)) {
+        if music.iter().any(|list| list.1.exclusive && has_songs(*list)) {
             music.retain(|(_, playlist)| playlist.exclusive);
         }
-        self.taking_requests(music, is_due)
+        music
     }
 
     /// A mount's playlists and clocks, without its inserts.
@@ -187,7 +187,9 @@ impl Library {
         own.filter(|(_, playlist)| !playlist.is_insert()).collect()
     }
 
-    fn taking_requests<'a>(
+    /// The playlists of songs among `music` and its steps that allow requests, and for which `is_due` holds.
+    #[must_use]
+    pub fn taking_requests<'a>(
         &'a self,
         music: Vec<NamedPlaylist<'a>>,
         is_due: impl Fn(NamedPlaylist<'a>) -> bool,

@@ -221,18 +221,22 @@ impl<'a> Lists<'a> {
             || self.library().steps(insert.1).any(|step| self.is_ready(step, time_ms, Leniency::None))
     }
 
+    fn due_music(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
+        let Inputs { library, name, mount, .. } = *self.inputs;
+        let has_songs = |list| self.has_songs(list, time_ms, Leniency::None);
+        library.due_music(name, mount, |list| self.is_due(list, time_ms), has_songs)
+    }
+
     /// The mount's music. It has no shares only if nothing can play.
     pub(super) fn music(&self, time_ms: u64) -> Music<'a> {
+        let due = self.due_music(time_ms);
         for leniency in [Leniency::None, Leniency::Slots, Leniency::SlotsAndDates] {
+            let may_play = |list: NamedPlaylist<'_>| match leniency {
+                Leniency::None => due.iter().any(|(name, _)| *name == list.0),
+                _ => !list.1.is_insert() && self.may_play(list, time_ms, leniency),
+            };
             let mut shares = self.own.clone();
-            shares.retain(|Share { list, .. }| {
-                !list.1.is_insert()
-                    && self.may_play(*list, time_ms, leniency)
-                    && self.has_songs(*list, time_ms, leniency)
-            });
-            if leniency == Leniency::None && shares.iter().any(|share| share.list.1.exclusive) {
-                shares.retain(|share| share.list.1.exclusive);
-            }
+            shares.retain(|Share { list, .. }| may_play(*list) && self.has_songs(*list, time_ms, leniency));
             if !shares.is_empty() {
                 return Music { shares, leniency };
             }
@@ -252,8 +256,7 @@ impl<'a> Lists<'a> {
 
     /// The playlists from which listeners may request at a time.
     pub(super) fn requestable(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
-        let Inputs { library, name, mount, .. } = *self.inputs;
-        library.due_request_playlists(name, mount, time_ms, |list| self.is_due(list, time_ms))
+        self.library().taking_requests(self.due_music(time_ms), |list| self.is_due(list, time_ms))
     }
 
     /// The playlist whose settings apply to a track that people have added: the first one that has songs.

@@ -48,10 +48,11 @@ impl Rotation {
                 && start_ms < request.time_ms + ListenerRequest::TIMEOUT_MS
                 && !lists.members.is_insert(request.track)
         };
+        let requestable = lists.requestable(start_ms);
         let (request, track, list) = edits.listener_requests.iter().filter(is_waiting).find_map(|request| {
             let track = lists.track(request.track, start_ms)?;
             let has_it = |list: &_| lists.tracks(*list, start_ms).members.iter().any(|(id, _)| *id == request.track);
-            let list = lists.requestable(start_ms).into_iter().find(has_it)?;
+            let list = requestable.iter().copied().find(has_it)?;
             let broken = Rules { playlist: list.1, plays }.broken_by(request.track, track, true);
             broken.is_empty().then_some((request, track, list))
         })?;

@@ -47,6 +47,17 @@ fn request_waits_for_the_end_of_an_exclusive_daypart() {
 }
 
 #[test]
+fn exclusive_daypart_that_cannot_play_pauses_no_request() {
+    let mut station = station(true);
+    station.add("early", 10..19, 9, 100_000);
+    let mut station = station.with("early", Playlist { slots: slots("Mon 04:30-05:00"), exclusive: true, ..plain() });
+    station.broken.extend(10..19);
+    request(&mut station, &[6]);
+    station.play(50, 10);
+    assert_eq!(station.order(), [6]);
+}
+
+#[test]
 fn requests_displace_no_insert_and_no_step_of_a_clock() {
     let mut station = Station::new("/a.mp3");
     station.add("songs", 0..9, 9, 100_000);

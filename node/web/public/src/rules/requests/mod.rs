@@ -5,7 +5,10 @@ pub(crate) mod limits;
 pub(crate) mod listing;
 pub(crate) mod panel;
 
-use autoradio_machine::{Catalog, MountName, library::PlaylistName};
+use autoradio_machine::{
+    Catalog, MountName,
+    library::{NamedPlaylist, PlaylistName},
+};
 use autoradio_placement::visibility::is_hidden;
 use autoradio_timetable::is_due;
 use jiff::tz::TimeZone;
@@ -103,11 +106,13 @@ pub(crate) fn due_playlists(
     now_ms: u64,
 ) -> Vec<PlaylistName> {
     let Some(mount) = catalog.mounts.get(name) else { return Vec::new() };
-    let due = catalog.library.due_request_playlists(name, mount, now_ms, |(_, playlist)| match zone {
+    let library = &catalog.library;
+    let is_due_now = |(_, playlist): NamedPlaylist<'_>| match zone {
         Some(zone) => is_due(playlist, zone, now_ms),
         None => !playlist.has_times(),
-    });
-    due.into_iter().map(|(name, _)| name.clone()).collect()
+    };
+    let music = library.due_music(name, mount, is_due_now, |(_, playlist)| library.has_members(playlist, now_ms));
+    library.taking_requests(music, is_due_now).into_iter().map(|(name, _)| name.clone()).collect()
 }
 
 #[cfg(test)]
