@@ -159,7 +159,12 @@ impl Requests {
         }
         let _call = self.calls.acquire(ip).map_err(|_| Refusal::Busy)?;
         let submit = async {
-            let repeat_ms = self.with_index(catalog, mount, due, move |index| index.repeat_ms(track)).await?;
+            let requests = catalog.library.queues.get(mount).into_iter().flat_map(|edits| &edits.listener_requests);
+            let requested: Vec<_> = requests.map(|request| request.track).collect();
+            let look_up = move |index: &SongIndex| {
+                (index.repeat_ms(track), requested.into_iter().filter(|id| index.repeat_ms(*id).is_none()).collect())
+            };
+            let (repeat_ms, paused) = self.with_index(catalog, mount, due, look_up).await?;
             let repeat_ms = repeat_ms.ok_or(Refusal::UnknownSong)?;
             let raft = &self.context.raft;
             raft.read(|machine| machine.require_level(Level::NINTH)).map_err(|_| Refusal::NotUpgraded)?;
@@ -168,7 +173,7 @@ impl Requests {
             }
             let cache = self.playback_of(mount);
             let mut cache = cache.lock().await;
-            let candidate = Candidate { track, repeat_ms, listener: self.listener_hash(mount, ip).await? };
+            let candidate = Candidate { track, repeat_ms, listener: self.listener_hash(mount, ip).await?, paused };
             self.store(mount, candidate, &mut cache).await
         };
         timeout(TIMEOUT, submit).await.map_err(|error| failed(mount, &error))?

@@ -1,6 +1,6 @@
 //! The limits on requests. They are judged from the replicated list, so they hold across nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::library::{ListenerRequest, QueueEdits, TrackId};
 
@@ -25,13 +25,15 @@ pub(crate) struct Playback {
 }
 
 /// A request that has not been accepted yet.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) track: TrackId,
     /// The shortest time between two plays of the track.
     pub(crate) repeat_ms: u64,
     /// As in [`ListenerRequest::listener`].
     pub(crate) listener: u64,
+    /// The requested tracks that are not offered now. They wait for another daypart, so they must not fill the list.
+    pub(crate) paused: BTreeSet<TrackId>,
 }
 
 impl Candidate {
@@ -56,7 +58,7 @@ impl Candidate {
         let is_waiting = |request: &ListenerRequest| {
             age_ms(request) < ListenerRequest::TIMEOUT_MS && !playback.granted.contains(&request.time_ms)
         };
-        let waiting: Vec<_> = list.iter().filter(|request| is_waiting(request)).collect();
+        let waiting: Vec<_> = list.iter().filter(|it| is_waiting(it) && !self.paused.contains(&it.track)).collect();
         if waiting.iter().any(|request| request.track == self.track) {
             return Err(Refusal::AlreadyRequested);
         }

@@ -75,7 +75,7 @@ fn titles(rows: &Value) -> Vec<&str> {
 }
 
 fn candidate(track: u64, listener: u64) -> Candidate {
-    Candidate { track: TrackId(track), repeat_ms: HOUR_MS, listener }
+    Candidate { track: TrackId(track), repeat_ms: HOUR_MS, listener, paused: [].into() }
 }
 
 fn request(age_ms: u64, track: u64, listener: u64) -> ListenerRequest {
@@ -258,6 +258,13 @@ fn waiting_requests_are_limited_for_each_song_each_address_and_the_mount() {
     assert_eq!(candidate(50, 50).add_to(&full, &playback, NOW_MS), Err(Refusal::ListFull));
     let one_played = Playback { granted: vec![full[4].time_ms], ..Playback::default() };
     assert_eq!(candidate(50, 50).add_to(&full, &one_played, NOW_MS).unwrap().len(), WAITING_MAX);
+}
+
+#[test]
+fn requests_that_wait_for_another_daypart_stay_but_fill_no_limit() {
+    let full: Vec<_> = (0..WAITING_MAX as u64).map(|at| request(HOUR_MS - at, at, 7)).collect();
+    let at_night = Candidate { paused: full.iter().map(|request| request.track).collect(), ..candidate(50, 7) };
+    assert_eq!(at_night.add_to(&full, &Playback::default(), NOW_MS).unwrap().len(), WAITING_MAX + 1);
 }
 
 #[test]
