@@ -114,7 +114,7 @@ impl Keeper<'_> {
         self.check_encoder();
         let order = keepers(&view, self.name);
         let everyone: Vec<_> = view.catalog.members.keys().copied().filter(|node| is_alive(&view, *node)).collect();
-        self.preparer.tracks.retry_if_node_returned(&everyone);
+        self.preparer.tracks.retry_if_node_returned(&everyone, Instant::now());
         let mut reports =
             peers::poll(ctx, self.name, if known.is_some() { &order } else { &everyone }, known.as_ref()).await;
         reports.push(self.playout.report(self.name));

@@ -46,6 +46,8 @@ pub(crate) struct TrackTrouble {
     retried_with: Option<u64>,
     /// The nodes that were alive at the last check.
     alive: Vec<NodeId>,
+    /// When each node's return caused a retry, within the last [`RETRY`].
+    returns: BTreeMap<NodeId, Instant>,
 }
 
 impl TrackTrouble {
@@ -69,8 +71,13 @@ impl TrackTrouble {
     }
 
     /// Forgets all failures if a node has returned. Its tracks would otherwise miss their times for another minute.
-    pub(crate) fn retry_if_node_returned(&mut self, alive: &[NodeId]) {
-        if alive.iter().any(|node| !self.alive.contains(node)) {
+    /// Each node causes one retry per [`RETRY`], so that a flapping node cannot keep interrupting the tracks that work.
+    pub(crate) fn retry_if_node_returned(&mut self, alive: &[NodeId], now: Instant) {
+        self.returns.retain(|_, at| now < *at + RETRY);
+        let is_back = |node: &&NodeId| !self.alive.contains(node) && !self.returns.contains_key(node);
+        let returned: Vec<_> = alive.iter().filter(is_back).map(|node| (*node, now)).collect();
+        if !returned.is_empty() && (!self.tracks.is_empty() || self.local.is_some()) {
+            self.returns.extend(returned);
             self.forget_failures();
         }
         alive.clone_into(&mut self.alive);
@@ -179,14 +186,28 @@ mod tests {
     #[test]
     fn tracks_are_tried_again_when_a_node_returns_but_not_when_one_dies() {
         let (mut trouble, now, id) = (TrackTrouble::default(), Instant::now(), TrackId(1));
-        trouble.retry_if_node_returned(&[1, 2, 3]);
+        trouble.retry_if_node_returned(&[1, 2, 3], now);
         trouble.failed(id, String::new(), false, now);
         trouble.restrict_to([TrackId(2)].into(), now);
         let is_retried = [&[1, 2][..], &[1], &[1, 3]].map(|alive| {
-            trouble.retry_if_node_returned(alive);
+            trouble.retry_if_node_returned(alive, now);
             trouble.playable(now).contains(id)
         });
         assert_eq!(is_retried, [false, false, true]);
+    }
+
+    #[test]
+    fn flapping_node_causes_one_retry_a_minute() {
+        let (mut trouble, start, id) = (TrackTrouble::default(), Instant::now(), TrackId(1));
+        trouble.retry_if_node_returned(&[1], start);
+        let is_retried = [(0, 2), (15, 2), (30, 3), (45, 2), (60, 2)].map(|(second, node)| {
+            let now = start + Duration::from_secs(second);
+            trouble.retry_if_node_returned(&[1], now);
+            trouble.failed(id, String::new(), false, now);
+            trouble.retry_if_node_returned(&[1, node], now);
+            trouble.playable(now).contains(id)
+        });
+        assert_eq!(is_retried, [true, false, true, false, true]);
     }
 
     #[test]
