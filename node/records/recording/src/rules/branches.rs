@@ -117,7 +117,7 @@ pub(super) fn drop_overlaps(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
 }
 
 /// The parts of a run outside the covered times. The nodes' times for one moment differ by less than [`GAP_MS`], so a
-/// shorter hole is not filled, and a shorter overlap at the start is not cut off. A shorter part stays only if it
+/// shorter hole is not filled, and a shorter overlap at the start is not cut off. The exception is a part that
 /// leads into the audio that follows it. `continued_ms` has the times at which the epochs begin that continue this run.
 fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>, continued_ms: &[u64]) -> Vec<Run> {
     if covered.is_empty() {
@@ -134,7 +134,8 @@ fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>, continued_ms: &[u64])
             false => continued_ms.iter().any(|next_ms| next_ms.abs_diff(end_ms) < GAP_MS),
         };
         let shortest_ms = if (is_start_cut || is_end_cut) && !is_continued { GAP_MS } else { 0 };
-        if from_ms.saturating_sub(free_ms) >= GAP_MS && end_ms > free_ms && end_ms >= start_ms + shortest_ms {
+        let is_hole = is_continued || from_ms.saturating_sub(free_ms) >= GAP_MS;
+        if is_hole && end_ms > free_ms && end_ms >= start_ms + shortest_ms {
             let mut part = run.clone();
             (part.start_ms, part.end_ms, part.is_start_cut, part.is_end_cut) =
                 (start_ms, end_ms, is_start_cut, is_end_cut);

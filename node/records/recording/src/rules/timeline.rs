@@ -270,6 +270,8 @@ pub(crate) mod tests {
         let files = [former, other, branch(9, (7, 31), 132, 60, 10)];
         assert_eq!(seconds(&files), [(5, 0, 130), (7, 130, 132), (9, 132, 192)]);
         assert!(runs(files.to_vec()).windows(2).all(|pair| pair[1].gap_after(&pair[0]).is_none()));
+        let files = [former, branch(7, (5, 99), 100, 33, 0), files[2]];
+        assert_eq!(seconds(&files), [(5, 0, 130), (7, 130, 132), (9, 132, 192)], "with a frame after the takeover");
 
         let files = [ranked(file(1, 5, (0, 99), 0), 0), branch(7, (5, 99), 100, 30, 0), branch(9, (7, 1), 102, 60, 10)];
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 102), (9, 102, 162)]);
