@@ -29,12 +29,12 @@ station_save_state() {
     done
 }
 
-# station_is_unchanged NAME
+# station_is_unchanged NAME [CUTS]: CUTS of the recording's cuts may have moved. By default, every frame must be equal.
 station_is_unchanged() {
     station_save_state "$1"
     diff --recursive --exclude recording.mp3 "$evidence/night/before" "$evidence/night/$1" ||
         fail "the station has changed; see $evidence/night"
-    python3 -B scripts/hosts/station_recording.py "$evidence"/night/{before,"$1"}/recording.mp3 ||
+    python3 -B scripts/hosts/station_recording.py "$evidence"/night/{before,"$1"}/recording.mp3 "${2:-0}" ||
         fail "the recording has changed; see $evidence/night"
     hear http://host3/live.mp3
     hear http://host3/low.mp3
@@ -69,7 +69,9 @@ station_undo_mistakes() {
 # As in docs/operating/backup.md.
 station_lose_two_hosts() {
     step "two hosts are lost for good, and the third stays on air"
-    local n
+    # Other copies of the recording are read afterwards. It is cut at its two ends, and twice for each partition.
+    local n cuts
+    cuts=$(awk '$1 == "partition" { n++ } END { print 2 + 2 * n }' "$evidence/timeline")
     all_healthy
     power_off 1
     power_off 2
@@ -79,7 +81,7 @@ station_lose_two_hosts() {
     long_run 3 "radioctl raft recover --confirm ${BASH_REMATCH[1]} --discard-data"
     await 3 "$STATUS" ' · 1/1'
     long_run 3 "radioctl restore --from $STATION_BACKUP --data-only"
-    station_is_unchanged recovered
+    station_is_unchanged recovered "$cuts"
 
     step "two empty hosts join"
     for n in 1 2; do
@@ -91,5 +93,5 @@ station_lose_two_hosts() {
     done
     all_healthy
     station_back_up
-    station_is_unchanged joined
+    station_is_unchanged joined "$cuts"
 }

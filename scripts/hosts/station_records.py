@@ -86,9 +86,14 @@ def check_plays(evidence: Evidence, heard: list[Heard]) -> None:
 
 
 def previewed_as_missed(evidence: Evidence) -> set[float]:
-    """The ordered times about which a preview has warned, for example because a long song runs into a show."""
-    previews = (evidence.document(f"previews/{file.name}") for file in (evidence.folder / "previews").iterdir())
-    return {it["time_ms"] / 1000 for preview in previews for it in preview["problems"] if it["kind"] == "missed"}
+    """The ordered times about which the last preview before them warned, such as when a long song runs into a show."""
+    made = sorted(int(file.name) for file in (evidence.folder / "previews").iterdir())
+    warned: set[float] = set()
+    for time, next_time in zip(made, [*made[1:], evidence.run.end], strict=True):
+        problems = evidence.document(f"previews/{time}")["problems"]
+        missed = (it["time_ms"] / 1000 for it in problems if it["kind"] == "missed")
+        warned.update(due for due in missed if time < due <= next_time)
+    return warned
 
 
 def check_spots(evidence: Evidence, heard: list[Heard]) -> None:
