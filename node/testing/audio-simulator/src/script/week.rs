@@ -82,8 +82,8 @@ const EVENTS: &[(u64, Event)] = &[
 /// The second bulletin is stale from second 490 on. The majority is lost while the show ends and the clocks change.
 const DISTURBANCES: &[(u64, Event)] = &[
     (64, Command(&["download", "edit", BULLETIN, "--max-age=6m"])),
+    (90, Request(&WISH)),
     (130, Publish(&SECOND_NEWS)),
-    (185, Request(&WISH)),
     (240, BreakFeed),
     (328, CutPowerOfPlayingNode),
     (350, StartDeadNodes),
@@ -114,7 +114,7 @@ pub(crate) fn of_seed(seed: u64) -> Script {
     let (events, orders): (&[(u64, Event)], &[Order]) = if seed.is_multiple_of(2) {
         (&[(78, Preview)], &[(300, &FIRST_NEWS, OnTime), (540, &FIRST_NEWS, OnTime)])
     } else {
-        (DISTURBANCES, &[(185, &WISH, Within(REQUEST_WAIT_S)), (300, &SECOND_NEWS, OnTime), (540, &SECOND_NEWS, Stale)])
+        (DISTURBANCES, &[(90, &WISH, Within(REQUEST_WAIT_S)), (300, &SECOND_NEWS, OnTime), (540, &SECOND_NEWS, Stale)])
     };
     let mut events = [EVENTS, events].concat();
     events.sort_by_key(|(second, _)| *second);
