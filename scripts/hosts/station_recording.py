@@ -1,4 +1,4 @@
-"""station_recording.py BEFORE AFTER CUTS: compares two downloads of a recording. Exit code: 1 if they differ by too much.
+"""station_recording.py BEFORE AFTER CUTS: compares two downloads of a recording. Exit code: 1 if they differ too much.
 
 A download is cut by time, at its ends and between the sides of a partition. Each node has its own times for a frame, so
 these cuts move a little when other copies are read. CUTS is the number of places in which the downloads may differ.
