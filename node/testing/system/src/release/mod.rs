@@ -131,10 +131,10 @@ fn single_host(binaries: Option<&Path>) -> Cluster {
     cluster
 }
 
-/// Sets the host's clock to the time of a recording, so that its tokens and certificates have not expired.
-fn turn_clock_back(cluster: &mut Cluster, recorded_at_s: u64) {
+/// Sets the host's clock. At the time of a fixture's recording, its tokens and certificates have not expired.
+fn turn_clock_back(cluster: &mut Cluster, time_s: u64) {
     cluster.give_clock(1).expect("libfaketime is installed");
-    cluster.set_clock(1, &format!("{:+}", recorded_at_s.cast_signed() - now_s().cast_signed()));
+    cluster.set_clock(1, &format!("{:+}", time_s.cast_signed() - now_s().cast_signed()));
 }
 
 /// Waits until node `n` reports a healthy cluster. The hosts run without Liquidsoap, which some versions count as a problem

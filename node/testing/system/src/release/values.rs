@@ -12,6 +12,10 @@ use super::{Release, input, lines, read_json, shell_ok, write_json};
 
 const FILE: &str = "values.json";
 
+/// Some values depend on the day and the hour, such as whether a DJ may send. The scenario therefore always starts on
+/// Monday, 4 January 2027, at 12:10 UTC, which is outside all its slots.
+const START_S: u64 = 1_799_064_600;
+
 /// Lists of this name describe the settings that a version knows, so they may gain items.
 const GROWING_LIST: &str = ".settings";
 
@@ -41,6 +45,7 @@ pub fn check() {
 /// Runs the scenario through the release's part. Returns the exit code and the output of each step.
 fn observe(release: &Release, binaries: Option<&Path>) -> Values {
     let mut cluster = super::single_host(binaries);
+    super::turn_clock_back(&mut cluster, START_S);
     cluster.init();
     super::wait_healthy(&cluster, 1);
     let output = shell_ok(&cluster, 1, &format!("bash '{}' {}", input("scenario.sh").display(), release.commit));
