@@ -54,8 +54,7 @@ async function chosenNode(running) {
 }
 
 beforeEach(() => {
-  // Node 18 takes a list, and later versions take an object.
-  mock.timers.enable(globalThis.process.version.startsWith("v18.") ? ["setTimeout"] : { apis: ["setTimeout"] });
+  mock.timers.enable({ apis: ["setTimeout"] });
   mock.method(AbortSignal, "timeout", (/** @type {number} */ ms) => {
     const controller = new AbortController();
     setTimeout(() => controller.abort(), ms);
