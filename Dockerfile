@@ -1,7 +1,7 @@
 # One autoradio node. See docs/operating/containers.md.
 
 # A release replaces this stage with --build-context build=FOLDER, where FOLDER/out/ARCHITECTURE is an unpacked tarball.
-FROM docker.io/library/rust:1-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .

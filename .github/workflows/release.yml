@@ -17,7 +17,7 @@ defaults:
 jobs:
   dependencies:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
@@ -31,7 +31,7 @@ jobs:
   long-tier:
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create namespaces and boot systemd. They also kill processes, whose orphans an init must reap.
       options: --privileged --init
     timeout-minutes: 300
@@ -46,7 +46,7 @@ jobs:
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check the tag
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      # scripts/test installs mdBook and the S3 servers with it.
+      # scripts/test installs Node.js, mdBook and the S3 servers with it.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -87,7 +87,7 @@ jobs:
     needs: [dependencies, long-tier, previous]
     runs-on: ubuntu-24.04
     # The programs need the glibc that they were linked with, so build on the oldest supported Debian.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v5
@@ -112,7 +112,6 @@ jobs:
       # The dependencies' build scripts run before the signing key is present.
       - name: Compile
         run: |
-          rustup target add aarch64-unknown-linux-gnu
           scripts/build-manual --prepare
           scripts/release --compile-only
       - name: Import the signing key

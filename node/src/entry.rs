@@ -23,7 +23,6 @@ const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 const USAGE_ERROR: u8 = 2;
 
 /// Runs `autoradio-node` and returns its exit code.
-#[must_use]
 pub fn main() -> ExitCode {
     if let Err(error) = autoradio_runtime::inherited::adopt() {
         log::print_error(format_args!(

@@ -42,7 +42,6 @@ pub const EXIT_DISK: u8 = 74;
 pub const EXIT_DAMAGED: u8 = 65;
 
 /// The exit code for an error from [`run`].
-#[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     let start = match error.downcast_ref::<SetupError>() {
         Some(SetupError::Start(start)) => Some(start),
@@ -138,7 +137,8 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
         }
         Some(Err(error @ SetupError::NotSettled { .. })) => log::print_error(&error),
         Some(Err(error)) => {
-            stop(daemon, EXIT_FAILURE, shutdown).await;
+            // The error decides the exit code.
+            let _code = stop(daemon, EXIT_FAILURE, shutdown).await;
             return Err(error.into());
         }
     }
@@ -205,7 +205,8 @@ async fn serve(config: Config, shutdown: &Shutdown) -> anyhow::Result<ExitCode> 
             notify::ready(&next);
         }
         Some(Err(error)) => {
-            stop(daemon, EXIT_FAILURE, shutdown).await;
+            // The error decides the exit code.
+            let _code = stop(daemon, EXIT_FAILURE, shutdown).await;
             return Err(error.into());
         }
     }

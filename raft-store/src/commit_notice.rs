@@ -30,7 +30,7 @@ impl Consensus {
             entries: Vec::new(),
             leader_commit: Some(entry),
         };
-        network::encode(&append).map_err(|error| stopped(error.to_string()))
+        network::encode(&append).map_err(stopped)
     }
 
     /// On a follower: processes a notice, unless the entry at `index` is already known to be committed.

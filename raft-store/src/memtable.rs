@@ -88,8 +88,7 @@ impl Memtable {
         if cells.is_empty() {
             return Ok(());
         }
-        let before = std::mem::take(&mut self.body);
-        self.body = postcard::to_extend(&(tree, &cells), before).map_err(io::Error::other)?;
+        postcard::to_extend(&(tree, &cells), &mut self.body).map_err(io::Error::other)?;
         self.set(tree, self.next, cells);
         Ok(())
     }

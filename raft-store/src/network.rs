@@ -105,8 +105,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 }
 
 /// Encodes an RPC payload: a format version, then postcard.
-pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
-    postcard::to_extend(value, vec![FORMAT]).map(Bytes::from)
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, String> {
+    postcard::to_vec(&(FORMAT, value)).map(Bytes::from).map_err(|e| e.to_string())
 }
 
 /// Decodes the output of [`encode`].
@@ -150,7 +150,7 @@ impl Connection {
         E: std::error::Error + DeserializeOwned,
     {
         let network = |text: String| RPCError::Network(NetworkError::new(&std::io::Error::other(text)));
-        let payload = encode(request).map_err(|e| network(e.to_string()))?;
+        let payload = encode(request).map_err(network)?;
         let limit = match kind {
             RpcKind::Vote | RpcKind::TransferVote => VOTE_TIMEOUT,
             _ => response_timeout(payload.len()),

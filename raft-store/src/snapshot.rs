@@ -119,7 +119,7 @@ impl Snapshots {
     }
 
     pub(crate) fn write(&self, state: &SnapshotState) -> io::Result<StoredSnapshot> {
-        let meta = postcard::to_stdvec(&state.meta).map_err(io::Error::other)?;
+        let meta = postcard::to_vec(&state.meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta.len()).map_err(io::Error::other)?.to_be_bytes();
         let head = [&MAGIC[..], &[FORMAT], &meta_length, &meta].concat();
         let mut expected = self.file_lock.lock().expect(UNPOISONED);

@@ -73,7 +73,7 @@ impl Watermark {
 
     fn write(&mut self) -> io::Result<()> {
         self.record.turn += 1;
-        let body = postcard::to_allocvec(&self.record).map_err(io::Error::other)?;
+        let body = postcard::to_vec(&self.record).map_err(io::Error::other)?;
         let length = u8::try_from(body.len()).map_err(io::Error::other)?;
         let mut bytes = vec![FORMAT, length];
         bytes.extend(body);

@@ -33,7 +33,7 @@ impl Command {
     /// Encodes the command for the log, starting with a format version.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("a command is plain data, which postcard always encodes")
+        postcard::to_vec(&(FORMAT, self)).expect("a command is plain data, which postcard always encodes")
     }
 
     /// Decodes the output of [`Command::encode`].

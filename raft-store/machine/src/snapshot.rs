@@ -184,6 +184,5 @@ impl Machine {
 }
 
 fn write_part(out: &mut impl Write, part: &impl Serialize) -> io::Result<()> {
-    // `postcard::to_io` is not used here, because it discards the writer's error.
-    out.write_all(&postcard::to_stdvec(part).map_err(io::Error::other)?)
+    out.write_all(&postcard::to_vec(part).map_err(io::Error::other)?)
 }

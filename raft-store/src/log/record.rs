@@ -13,7 +13,7 @@ const CHECKSUM_BYTES: usize = 4;
 
 /// Encodes `value` as the record for `name`.
 pub(super) fn encode<T: Serialize>(name: &[u8], value: &T) -> io::Result<Vec<u8>> {
-    let mut bytes = postcard::to_extend(value, vec![FORMAT]).map_err(io::Error::other)?;
+    let mut bytes = postcard::to_vec(&(FORMAT, value)).map_err(io::Error::other)?;
     bytes.extend(checksum(name, &bytes).to_be_bytes());
     Ok(bytes)
 }
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn old_format_is_read_and_newer_format_asks_for_upgrade() {
-        let old = postcard::to_extend(&7u64, vec![1]).unwrap();
+        let old = [1, 7];
         assert_eq!(decode::<u64>(b"a", &old).unwrap(), 7);
         let newer = decode::<u64>(b"a", &[FORMAT + 1, 0]).unwrap_err();
         assert_eq!(newer.kind(), io::ErrorKind::Unsupported);

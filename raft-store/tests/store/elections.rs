@@ -288,7 +288,7 @@ async fn stale_take_over_request_is_refused() {
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let other = leader % 3 + 1;
-    let request = |term: u64, by: u64| postcard::to_extend(&(term, by), vec![1]).unwrap().into();
+    let request = |term: u64, by: u64| postcard::to_vec(&(1u8, term, by)).unwrap().into();
     for (term, by) in [(before - 1, leader), (before, other)] {
         let refused = cluster.node(other).handle(RpcKind::TakeOver, request(term, by)).await;
         assert!(matches!(refused, Err(ConsensusError::NotLeader { .. })), "{refused:?}");

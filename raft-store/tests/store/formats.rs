@@ -177,5 +177,5 @@ async fn keep_this_format() {
         pack_folder(&cluster.folder(1), "", &mut packed);
     }
     fs::create_dir_all(FIXTURES).unwrap();
-    fs::write(Path::new(FIXTURES).join(format!("{name}.folder")), postcard::to_allocvec(&packed).unwrap()).unwrap();
+    fs::write(Path::new(FIXTURES).join(format!("{name}.folder")), postcard::to_vec(&packed).unwrap()).unwrap();
 }

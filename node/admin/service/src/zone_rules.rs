@@ -52,7 +52,6 @@ pub(crate) async fn offer(raft: &RaftHandle, tie: Tie) -> Result<(), RaftError> 
 }
 
 /// Offers this node's rules whenever they are newer. Never returns.
-#[must_use]
 pub fn share_zone_rules(raft: RaftHandle) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         loop {

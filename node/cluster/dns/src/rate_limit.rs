@@ -61,7 +61,7 @@ impl RateLimit {
             let then_ns = now_ns.max(full_ns).saturating_add(self.token_interval_ns) & !1;
             (then_ns <= now_ns.saturating_add(BURST_NS)).then_some(then_ns)
         };
-        match bucket.fetch_update(Relaxed, Relaxed, take) {
+        match bucket.try_update(Relaxed, Relaxed, take) {
             Ok(_) => Verdict::Answer,
             Err(_) if bucket.fetch_xor(1, Relaxed) & 1 == 0 => Verdict::Slip,
             Err(_) => Verdict::Drop,

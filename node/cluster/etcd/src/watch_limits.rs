@@ -45,11 +45,11 @@ impl WatchLimits {
     /// Admits a watch whose keys have `bytes` bytes. `None` if either limit would be exceeded.
     pub(super) fn watch(self: &Arc<Self>, bytes: usize) -> Option<WatchPermit> {
         let one_more = |watches: usize| (watches < self.watches_max).then_some(watches + 1);
-        self.watches.fetch_update(Relaxed, Relaxed, one_more).ok()?;
+        self.watches.try_update(Relaxed, Relaxed, one_more).ok()?;
         // If the keys exceed the size limit, dropping this permit decrements the watch count again.
         let mut permit = WatchPermit { limits: self.clone(), counter: |limits| &limits.watches, bytes: 0 };
         let more = |all: usize| all.checked_add(bytes).filter(|all| *all <= self.bytes_max);
-        self.bytes.fetch_update(Relaxed, Relaxed, more).ok()?;
+        self.bytes.try_update(Relaxed, Relaxed, more).ok()?;
         permit.bytes = bytes;
         Some(permit)
     }

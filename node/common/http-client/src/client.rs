@@ -95,7 +95,6 @@ impl Client {
     }
 
     /// Connects to the URI's host.
-    #[must_use]
     pub fn connect<'a>(&'a self, uri: &'a Uri) -> BoxFuture<'a, Result<Connected, Error>> {
         Box::pin(async move {
             let is_https = is_https(uri.scheme_str().unwrap_or_default())?;
@@ -127,7 +126,6 @@ impl Client {
     }
 
     /// Sends a request with an absolute URI on a connection of its own.
-    #[must_use]
     pub fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, Error>> {
         Box::pin(async move {
             let (connection, _) = self.connect(request.uri()).await?;
@@ -136,7 +134,6 @@ impl Client {
     }
 
     /// Like [`Self::send`], but reuses an idle connection to the same server, and leaves the connection open.
-    #[must_use]
     pub fn send_pooled(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, Error>> {
         Box::pin(async move {
             let (uri, mut request) = (request.uri().clone(), to_origin_form(request));

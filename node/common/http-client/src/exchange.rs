@@ -80,7 +80,6 @@ pub(crate) fn to_origin_form(mut request: Request<Bytes>) -> Request<Full<Bytes>
 
 /// Sends one request on a connection from [`Client::connect`](crate::Client::connect), and returns the final response.
 /// Informational responses are skipped. The caller's task drives the connection.
-#[must_use]
 pub fn exchange(
     connection: Box<dyn Connection>,
     request: Request<Bytes>,

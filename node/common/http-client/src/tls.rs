@@ -46,6 +46,7 @@ pub fn client_config(
     if store.is_empty() {
         return Err(invalid.pop().map_or(TlsError::NoRoots, TlsError::Invalid));
     }
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but it is the project's only provider")]
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(store);
     Ok(match identity {

@@ -194,7 +194,7 @@ fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     }
     // Detect UTF-16 by counting ASCII characters, each of which has one zero byte. Assume that at least a quarter of
     // the characters are ASCII.
-    let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].chunks_exact(2);
+    let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].as_chunks::<2>().0.iter();
     let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
     let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
     (count > 1 && count * 4 >= units().count() && bytes.len().is_multiple_of(2)).then_some(encoding)

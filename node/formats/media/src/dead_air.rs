@@ -33,12 +33,12 @@ impl DeadAir {
     /// Processes a chunk of any length, and returns the duration of the silence at its end.
     pub fn push(&mut self, pcm: &[u8]) -> Duration {
         self.buffer.extend_from_slice(pcm);
-        let mut windows = self.buffer.chunks_exact(WINDOW_SAMPLES as usize * 4);
-        for window in &mut windows {
+        let (windows, rest) = self.buffer.as_chunks::<{ WINDOW_SAMPLES as usize * 4 }>();
+        for window in windows {
             let is_audible = (0..2).any(|channel| peak_to_peak(window, channel) >= PEAK_TO_PEAK_MIN);
             self.silent = if is_audible { Duration::ZERO } else { self.silent.saturating_add(WINDOW) };
         }
-        self.buffer = windows.remainder().to_vec();
+        self.buffer = rest.to_vec();
         self.silent
     }
 }

@@ -93,7 +93,7 @@ fn decode(log: &MountLog, case: &str) -> Vec<i16> {
     let stream: Vec<u8> = log.frames().flat_map(|frame| frame.data.to_vec()).collect();
     let (pcm, errors) = ffmpeg(&format!("-i pipe:0 -ac 1 -ar {DECODED_HZ} -f s16le"), &stream);
     assert_eq!(errors, "", "{case}");
-    let samples: Vec<_> = pcm.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let samples: Vec<_> = pcm.as_chunks::<2>().0.iter().map(|pair| i16::from_le_bytes(*pair)).collect();
     let claimed_ms = log.frames().map(|frame| frame.duration_us as usize).sum::<usize>() / 1_000;
     let decoded_ms = samples.len() * 1_000 / DECODED_HZ;
     assert!(claimed_ms.abs_diff(decoded_ms) < 150, "{case}: {decoded_ms} ms decoded, {claimed_ms} ms claimed");

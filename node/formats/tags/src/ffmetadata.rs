@@ -12,7 +12,7 @@ use crate::{
 #[must_use]
 pub fn from_ffmetadata(bytes: &[u8]) -> FileTags {
     let (mut tag, mut name, mut word) = (RawTag::default(), None, Vec::new());
-    let mut bytes = bytes.iter().copied().chain([b'\n']);
+    let mut bytes = bytes.iter().copied().chain(*b"\n");
     while let Some(byte) = bytes.next() {
         match byte {
             // A backslash escapes the next byte, also a line break.

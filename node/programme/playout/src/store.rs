@@ -33,7 +33,7 @@ const PART_BYTES: u64 = 512 << 10;
 
 /// Serializes a segment's frames, followed by their CRC-32C.
 pub(crate) fn encode_segment(encoded: &Encoded) -> io::Result<Vec<u8>> {
-    let mut data = postcard::to_stdvec(encoded).map_err(io::Error::other)?;
+    let mut data = postcard::to_vec(encoded).map_err(io::Error::other)?;
     data.extend(crc32c::crc32c(&data).to_be_bytes());
     Ok(data)
 }

@@ -83,7 +83,7 @@ impl Assembly<Chunks> for (u128, Vec<u64>) {
     }
 
     fn push(&mut self, data: &Bytes) -> Result<Option<u64>, FormatError> {
-        let intact = data.chunks_exact(CHUNK_BYTES as usize).filter(|chunk| chunk[..8] == chunk[8..]);
+        let intact = data.as_chunks::<{ CHUNK_BYTES as usize }>().0.iter().filter(|chunk| chunk[..8] == chunk[8..]);
         self.1.extend(intact.map(|chunk| u64::from_be_bytes(chunk[..8].try_into().unwrap())));
         Ok(self.1.last().copied())
     }

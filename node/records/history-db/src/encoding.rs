@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 const VERSION: u8 = 1;
 
 pub(crate) fn encode(value: &impl Serialize) -> Result<Vec<u8>> {
-    let mut bytes = postcard::to_extend(value, vec![VERSION])
+    let mut bytes = postcard::to_vec(&(VERSION, value))
         .map_err(|error| Error::Invalid(format!("cannot encode history data: {error}")))?;
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     Ok(bytes)

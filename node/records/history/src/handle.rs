@@ -148,7 +148,6 @@ impl History {
     }
 
     /// Handles another node's `History` RPC.
-    #[must_use]
     pub fn serve_peer(&self, request: HistoryRequest) -> Replies<HistoryReply> {
         let fetcher = self.fetcher.clone();
         let respond = async move {

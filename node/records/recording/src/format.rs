@@ -157,7 +157,7 @@ impl Encoder {
             Head { kind: Kind::Marks, ..head }.write(&pack(&block.marks)?, out)?;
         }
         let frames: Vec<_> = block.frames.iter().map(|frame| (frame.kind, frame.duration_us, &frame.data)).collect();
-        head.write(&postcard::to_stdvec(&frames).map_err(encode_error)?, out)
+        head.write(&postcard::to_vec(&frames).map_err(encode_error)?, out)
     }
 }
 

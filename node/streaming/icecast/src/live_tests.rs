@@ -167,7 +167,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
 
     let audio = listen(address).await;
     assert!(
-        audio.chunks_exact(192).all(|frame| LOOP.chunks_exact(192).any(|of| of == frame)),
+        audio.as_chunks::<192>().0.iter().all(|frame| LOOP.as_chunks::<192>().0.iter().any(|of| of == frame)),
         "whole frames, unchanged"
     );
     eventually_within("the status shows the title and the name", TIMEOUT, async || {

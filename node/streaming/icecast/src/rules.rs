@@ -19,7 +19,7 @@ use autoradio_media::buffer_size::is_high_rate;
 use autoradio_placement::{seeded_hash::hash, stream_info, visibility};
 use quick_xml::{
     Writer,
-    events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},
+    events::{BytesComment, BytesDecl, BytesEnd, BytesStart, BytesText, Event},
 };
 
 mod authentication;
@@ -137,9 +137,10 @@ pub fn icecast_xml(
     bitrates_bits_per_s: &BTreeMap<MountName, u64>,
     relays: &BTreeSet<MountName>,
 ) -> String {
-    let mut doc = Doc(Writer::new_with_indent(Vec::new(), b' ', 2));
+    let mut doc = Doc(Writer::new_with_indent(Vec::new(), ' ', 2));
     doc.event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
-    doc.event(Event::Comment(BytesText::new(" Made by autoradio; changes are lost. ")));
+    let notice = BytesComment::new(" Made by autoradio; changes are lost. ").expect("the text is a valid comment");
+    doc.event(Event::Comment(notice));
     doc.element("icecast", &[], |doc| {
         doc.leaf("location", LOCATION);
         doc.leaf("admin", &config.admin);

@@ -49,7 +49,8 @@ impl HlsListener {
     pub fn suspend(&self) -> Suspension<'_> {
         let suspend_if_idle = || {
             self.job.signal("-STOP");
-            Some(Suspension(&self.job)).filter(|_| !self.has_open_request())
+            let suspension = Suspension(&self.job);
+            (!self.has_open_request()).then_some(suspension)
         };
         wait_until("the end of an HLS request", TIMEOUT, suspend_if_idle).0
     }

@@ -62,7 +62,7 @@ fn number_of(frame: &[u8]) -> u32 {
 /// The numbers of the frames in a recording.
 #[must_use]
 pub fn frame_numbers(stream: &[u8]) -> Vec<u32> {
-    stream.chunks_exact(FRAME_BYTES).map(number_of).collect()
+    stream.as_chunks::<FRAME_BYTES>().0.iter().map(|frame| number_of(frame)).collect()
 }
 
 /// A live source. The calling thread must be in a host's network namespace. Dropping it closes the connection.

@@ -65,9 +65,9 @@ pub fn detect_tones(recording: &Path) -> Vec<(u32, Duration)> {
         .args(["-f", "s16le", "-ac", "1", "-ar", &RATE_HZ.to_string(), "-"])
         .output()
         .expect("ffmpeg runs");
-    let samples: Vec<i16> = output.stdout.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let samples: Vec<i16> = output.stdout.as_chunks::<2>().0.iter().map(|pair| i16::from_le_bytes(*pair)).collect();
     let mut tones: Vec<(u32, Duration)> = Vec::new();
-    for window in samples.chunks_exact(WINDOW) {
+    for window in samples.as_chunks::<WINDOW>().0 {
         let (hz, length) = (tone(window), Duration::from_millis(100));
         match tones.last_mut() {
             Some((last, time)) if *last == hz => *time += length,

@@ -53,7 +53,7 @@ async fn decode(stream: &[u8], options: &str) -> Vec<f32> {
 
 /// Describes each second as `j` for the jingle or `p` for the programme, by the zero crossings in its middle.
 fn seconds(samples: &[f32]) -> String {
-    let kind = |second: &[f32]| {
+    let kind = |second: &[f32; RATE_HZ]| {
         let middle = &second[RATE_HZ / 2..RATE_HZ * 6 / 10];
         match middle.windows(2).filter(|pair| pair[0] < 0.0 && pair[1] >= 0.0).count() {
             39..=41 => 'j',
@@ -61,7 +61,7 @@ fn seconds(samples: &[f32]) -> String {
             _ => '?',
         }
     };
-    samples.chunks_exact(RATE_HZ).map(kind).collect()
+    samples.as_chunks::<RATE_HZ>().0.iter().map(kind).collect()
 }
 
 async fn upload_jingle(context: &Context) {

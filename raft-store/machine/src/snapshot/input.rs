@@ -1,9 +1,8 @@
 //! Decodes postcard values from a stream, and checks the checksum at its end.
-//!
-//! `postcard::from_io` needs a scratch buffer for the largest value in advance, and that size is not known here.
 
 use std::io::Read;
 
+use postcard::{DecodeError, DeserializerError, UnexpectedEnd};
 use serde::de::DeserializeOwned;
 
 use super::SnapshotError;
@@ -37,7 +36,7 @@ impl<'a> Input<'a> {
                     self.position += used;
                     return Ok(value);
                 }
-                Err(postcard::Error::DeserializeUnexpectedEnd) => self.read_more()?,
+                Err(DeserializerError::Decode(DecodeError::Pop(UnexpectedEnd))) => self.read_more()?,
                 Err(error) => return Err(SnapshotError::Damaged(error.to_string())),
             }
         }

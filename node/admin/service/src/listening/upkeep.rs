@@ -15,7 +15,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const EXPIRED_BAN_GRACE_MS: u64 = 5_000;
 
 /// While this node is the leader, creates the link secret when it is needed and removes expired bans. Never returns.
-#[must_use]
 pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         // The catalog is searched only after a change, because it may hold 100,000 bans.

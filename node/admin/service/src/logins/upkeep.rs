@@ -14,7 +14,6 @@ use futures_util::future::BoxFuture;
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// While this node is the leader, removes expired logins. Never returns.
-#[must_use]
 pub fn remove_expired_logins(raft: RaftHandle) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         loop {

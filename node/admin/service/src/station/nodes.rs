@@ -108,7 +108,6 @@ impl AdminService {
 }
 
 /// Makes this node leave when that is requested. The leader also deletes the requests that are obsolete. Never returns.
-#[must_use]
 pub fn run_removals(context: Context) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         loop {

@@ -14,7 +14,7 @@ const NOT_LEADER: &str = "autoradio-not-leader";
 /// Encodes a proposal's result as a format version byte followed by postcard.
 #[must_use]
 pub fn encode_result(result: &Result<Response, Refusal>) -> Vec<u8> {
-    postcard::to_extend(result, vec![FORMAT]).expect("a result is plain data, which postcard always encodes")
+    postcard::to_vec(&(FORMAT, result)).expect("a result is plain data, which postcard always encodes")
 }
 
 /// Decodes the output of [`encode_result`].

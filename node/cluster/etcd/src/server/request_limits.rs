@@ -45,8 +45,7 @@ impl RequestLimiter {
     pub(super) fn begin(self: &Arc<Self>, permit: &ConnectionPermit) -> Result<RequestPermit, Overload> {
         let work = permit.begin_request().ok_or(Overload::Evicted)?;
         let one_more = |open: usize| (open < self.max_requests).then_some(open + 1);
-        let open =
-            self.open.fetch_update(Relaxed, Relaxed, one_more).map_err(|_| Overload::OnNode(self.max_requests))?;
+        let open = self.open.try_update(Relaxed, Relaxed, one_more).map_err(|_| Overload::OnNode(self.max_requests))?;
         let in_flight = RequestPermit { requests: self.clone(), work, sent: AtomicUsize::new(0) };
         let on_connection = in_flight.work.in_flight();
         if on_connection > RESERVED_REQUESTS && self.max_requests - open <= self.reserved {

@@ -58,7 +58,7 @@ impl Slot {
 
     fn change(&self, change: impl FnMut(usize) -> Option<usize>) -> Option<usize> {
         let mut change = change;
-        self.state.fetch_update(SeqCst, SeqCst, |state| if state == CLOSED { None } else { change(state) }).ok()
+        self.state.try_update(SeqCst, SeqCst, |state| if state == CLOSED { None } else { change(state) }).ok()
     }
 
     /// Starts a request. Returns the number of requests now in flight, or `None` if the connection was evicted.

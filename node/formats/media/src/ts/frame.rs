@@ -39,7 +39,7 @@ pub(crate) fn with_start(frame: &Bytes, to: i64) -> Bytes {
     let mut out = Vec::with_capacity(frame.len());
     put_start(&mut out, to);
     out.extend_from_slice(&frame[PACKET_BYTES..]);
-    for bytes in out.chunks_exact_mut(PACKET_BYTES) {
+    for bytes in out.as_chunks_mut::<PACKET_BYTES>().0 {
         let first = Packet::try_new(bytes).filter(Packet::payload_unit_start_indicator);
         if let Some(len) = first.and_then(|packet| packet.payload().map(<[u8]>::len)) {
             pes::shift(&mut bytes[PACKET_BYTES - len..], elapsed(from, to));

@@ -28,7 +28,7 @@ pub(super) fn duration_us(ticks: i64) -> u32 {
 
 /// The packets of data that starts at a packet boundary.
 pub(super) fn packets(data: &[u8]) -> impl Iterator<Item = Packet<'_>> {
-    data.chunks_exact(PACKET_BYTES).filter_map(Packet::try_new)
+    data.as_chunks::<PACKET_BYTES>().0.iter().filter_map(|bytes| Packet::try_new(bytes))
 }
 
 /// Writes `payload` in as many packets as it needs. `adaptation` is the first packet's adaptation field.
@@ -63,7 +63,7 @@ impl Counters {
 
     /// Writes the next counters into these packets.
     pub(crate) fn number(&mut self, data: &mut [u8]) {
-        for bytes in data.chunks_exact_mut(PACKET_BYTES) {
+        for bytes in data.as_chunks_mut::<PACKET_BYTES>().0 {
             let Some(packet) = Packet::try_new(bytes) else { continue };
             let counter = self.0.entry(packet.pid().into()).or_insert(15);
             *counter = (*counter + u8::from(packet.adaptation_control().has_payload())) & 15;

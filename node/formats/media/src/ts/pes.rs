@@ -78,9 +78,9 @@ pub(super) fn shift(payload: &mut [u8], ticks: i64) {
         return;
     }
     let count = (payload[FLAGS_AT] >> 6).count_ones() as usize;
-    for field in payload[TIMES_AT..].chunks_exact_mut(TIME_BYTES).take(count) {
+    for field in payload[TIMES_AT..].as_chunks_mut::<TIME_BYTES>().0.iter_mut().take(count) {
         if let Ok(time) = Timestamp::from_bytes(field) {
-            field.copy_from_slice(&time_stamp(field[0] >> 4, ticks.wrapping_add_unsigned(time.value())));
+            *field = time_stamp(field[0] >> 4, ticks.wrapping_add_unsigned(time.value()));
         }
     }
 }

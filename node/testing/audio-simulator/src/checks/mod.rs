@@ -89,7 +89,7 @@ impl<'a> Situation<'a> {
         let now_ms = self.now_ms;
         let lines = self.trace.find(format!("{message} mount={} ", self.mount.name), from_ms);
         lines.filter_map(move |(at_ms, name)| {
-            Some((at_ms, name.strip_prefix('n')?.parse().ok()?)).filter(|_| at_ms <= now_ms)
+            (at_ms <= now_ms).then_some((at_ms, name.strip_prefix('n')?.parse().ok()?))
         })
     }
 

@@ -137,8 +137,9 @@ impl Recorder {
         ensure!(output.status.success(), "ffmpeg failed: {}", String::from_utf8_lossy(&output.stderr));
         let samples: Vec<i16> = output.stdout.as_chunks().0.iter().map(|bytes| i16::from_le_bytes(*bytes)).collect();
         ensure!((samples.len() / FRAME_SAMPLES).abs_diff(self.marks.len()) <= BLOCK_FRAMES, "ffmpeg dropped frames");
-        let blocks = samples.chunks_exact(BLOCK_FRAMES * FRAME_SAMPLES).zip(self.marks.chunks(BLOCK_FRAMES));
-        let block = |(index, (samples, marks)): (usize, (&[i16], &[Option<_>]))| {
+        let blocks =
+            samples.as_chunks::<{ BLOCK_FRAMES * FRAME_SAMPLES }>().0.iter().zip(self.marks.chunks(BLOCK_FRAMES));
+        let block = |(index, (samples, marks)): (usize, (&[i16; _], &[Option<_>]))| {
             let peak = samples.iter().map(|sample| sample.unsigned_abs()).max().unwrap_or(0);
             let crossings = samples.windows(2).filter(|two| (two[0] < 0) != (two[1] < 0)).count() as u64;
             let tone_hz = crossings * 500 / FORMAT.ms(BLOCK_FRAMES as u64);

@@ -150,7 +150,7 @@ async fn watch(mut client: Client, over: Arc<AtomicBool>) -> Vec<(i64, String)> 
     let (mut seen, mut next) = (Vec::new(), 1);
     loop {
         let options = WatchOptions::new().with_prefix().with_start_revision(next);
-        let Ok((_watcher, mut stream)) = client.watch("work/", Some(options)).await else {
+        let Ok(mut stream) = client.watch("work/", Some(options)).await else {
             tokio::time::sleep(PAUSE).await;
             continue;
         };

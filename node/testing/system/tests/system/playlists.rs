@@ -91,7 +91,7 @@ fn levels(path: &Path) -> [f64; 2] {
 fn assert_steady_tone(mount: &str, samples: &[f32]) {
     // Whatever its phase, a tone repeats after one period.
     let error = samples.iter().zip(&samples[120..]).map(|(a, b)| (a - b).abs()).fold(0.0, f32::max);
-    let peaks = samples.chunks_exact(120).map(|period| period.iter().copied().fold(0.0, f32::max));
+    let peaks = samples.as_chunks::<120>().0.iter().map(|period| period.iter().copied().fold(0.0, f32::max));
     let weakest = peaks.fold(1.0, f32::min);
     println!("{mount}: error {error}, weakest period {weakest}");
     // One lost sample would give this error.
@@ -143,8 +143,12 @@ fn station_plays_evenly_and_continues_after_a_show() {
     let first = first.finish(Encoding::Mp3);
     let [loudness, peak] = levels(&first);
     assert!((loudness + 16.0).abs() <= 1.0 && peak <= -1.0, "{loudness} LUFS, {peak} dB");
-    let weakest =
-        samples(&first).chunks_exact(480).map(|it| it.iter().copied().fold(0.0, f32::max)).fold(1.0, f32::min);
+    let weakest = samples(&first)
+        .as_chunks::<480>()
+        .0
+        .iter()
+        .map(|it| it.iter().copied().fold(0.0, f32::max))
+        .fold(1.0, f32::min);
     assert!(weakest > 0.1, "a gap or a quiet track: {weakest}");
 
     let show = Tone::start(&cluster.testbed, Encoding::Mp3, &credentials, Host::Node(1), 1_300);

@@ -18,8 +18,8 @@ fn picture_steps(received: &Path) -> Vec<u8> {
     let mut stream = std::fs::read(received).expect("the viewer has a file");
     // End before the last key frame, which has the random access indicator.
     let is_key_frame =
-        |packet: &[u8]| packet[1..3] == [0x41, 0] && packet[3] & 0x20 != 0 && packet[4] > 0 && packet[5] == 0x40;
-    stream.truncate(188 * stream.chunks_exact(188).rposition(is_key_frame).expect("a key frame"));
+        |packet: &[u8; 188]| packet[1..3] == [0x41, 0] && packet[3] & 0x20 != 0 && packet[4] > 0 && packet[5] == 0x40;
+    stream.truncate(188 * stream.as_chunks::<188>().0.iter().rposition(is_key_frame).expect("a key frame"));
     let whole = received.with_extension("whole.ts");
     std::fs::write(&whole, stream).expect("the file is written");
     // A wrong continuity counter or a time stamp that goes back causes a warning.

@@ -1,7 +1,7 @@
 //! The list of stations on the public page, with its search and its pages.
 
 use autoradio_machine::{Catalog, MountName};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     broadcast::{Broadcast, detail},
@@ -51,7 +51,7 @@ impl<'a> Directory<'a> {
         self.stations > 1
     }
 
-    pub(crate) fn render(&self, query: &Query) -> Markup {
+    pub(crate) fn render(&self, query: &Query) -> Html {
         let (mount, words) = (query.mount.as_deref(), query.language.words());
         let matches = match self.matches {
             0 => &words.matches_none,
@@ -83,7 +83,7 @@ impl<'a> Directory<'a> {
         }
     }
 
-    fn card(&self, broadcast: &Broadcast<'_>, query: &Query) -> Markup {
+    fn card(&self, broadcast: &Broadcast<'_>, query: &Query) -> Html {
         let (station, source) = (broadcast.station, &broadcast.source);
         let song = broadcast.current.as_ref().map(|song| song.title.text()).filter(|text| !text.is_empty());
         let selected = query.only(Some(station.default_mount.as_str()));

@@ -1,7 +1,7 @@
 //! Renders the schedule's page for frames, and the code with which a website embeds the player or the schedule.
 
 use autoradio_icy::xml::escaped;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{
     broadcast::{Stream, query_value},
@@ -39,7 +39,7 @@ pub(crate) fn schedule_page(week: Option<&Week<'_>>, base: &str, language: Langu
 }
 
 /// The public page's panel with the codes. `has_shows` adds the code for the schedule.
-pub(super) fn codes(stream: &Stream<'_>, has_shows: bool, base: &str, words: &Words) -> Markup {
+pub(super) fn codes(stream: &Stream<'_>, has_shows: bool, base: &str, words: &Words) -> Html {
     let iframe = |path: &str, title: &str, size: &str| {
         let (mount, title) = (query_value(stream.mount.as_str()), escaped(title));
         format!(

@@ -142,7 +142,7 @@ impl Language {
         let weighted = header.split(',').filter_map(|item| {
             let (tag, weight) = item.split_once(';').unwrap_or((item, "q=1"));
             let weight: f32 = weight.trim().trim_start_matches(['q', 'Q', '=']).parse().ok()?;
-            Some((Self::named(tag)?, weight)).filter(|_| weight > 0.0)
+            (weight > 0.0).then_some((Self::named(tag)?, weight))
         });
         weighted.reduce(|best, other| if other.1 > best.1 { other } else { best }).map(|(language, _)| language)
     }

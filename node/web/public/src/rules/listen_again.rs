@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use autoradio_machine::{Catalog, library::PublicEpisode, show::Show};
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     broadcast::Stream,
@@ -52,7 +52,7 @@ impl<'a> ListenAgain<'a> {
         (!shows.is_empty()).then_some(Self { source, shows, selected, episodes, paging })
     }
 
-    pub(crate) fn render(&self, query: &Query, zone: &TimeZone) -> Markup {
+    pub(crate) fn render(&self, query: &Query, zone: &TimeZone) -> Html {
         let words = query.language.words();
         let url = |show: Option<&Show>, episodes_page| {
             Query { show: show.map(|show| show.id), episodes_page, ..query.clone() }.url() + ANCHOR
@@ -74,11 +74,11 @@ impl<'a> ListenAgain<'a> {
         }
     }
 
-    fn cover(&self, show: &Show) -> Markup {
+    fn cover(&self, show: &Show) -> Html {
         picture(Cover::of_show(self.source.mount, show).as_ref().unwrap_or(&self.source.cover), "thumb")
     }
 
-    fn show(&self, show: &Show, url: &str, words: &Words) -> Markup {
+    fn show(&self, show: &Show, url: &str, words: &Words) -> Html {
         let label = fill(&words.link_for, &[("label", &words.podcast_feed), ("name", &show.name)]);
         html! {
             li {
@@ -94,7 +94,7 @@ impl<'a> ListenAgain<'a> {
         }
     }
 
-    fn episode(&self, show: &Show, public: &PublicEpisode, zone: &TimeZone, words: &Words) -> Markup {
+    fn episode(&self, show: &Show, public: &PublicEpisode, zone: &TimeZone, words: &Words) -> Html {
         let (mount, episode) = (self.source.mount, &public.episode);
         let minutes = ((episode.clip().length_ms() + 30_000) / 60_000).max(1);
         let has_chapters = !episode.untrimmed_chapters.is_empty();
@@ -120,7 +120,7 @@ impl<'a> ListenAgain<'a> {
 }
 
 /// The bar that plays an episode. It is outside the part of the page that the script replaces.
-pub(crate) fn episode_player(words: &Words) -> Markup {
+pub(crate) fn episode_player(words: &Words) -> Html {
     html! {
         aside id="episode" aria-label=(words.listen_again) hidden {
             p.title dir="auto" {}

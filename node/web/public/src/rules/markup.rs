@@ -4,7 +4,7 @@ use autoradio_icy::head::first_chars;
 use autoradio_placement::song::Song;
 use autoradio_timetable::local_time;
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     broadcast::Broadcast,
@@ -18,7 +18,7 @@ use super::{
 const SUMMARY_CHARS_MAX: usize = 300;
 
 /// The elements that the heads of all pages have.
-pub(super) fn shared_head(title: &str, color: Option<Color>) -> Markup {
+pub(super) fn shared_head(title: &str, color: Option<Color>) -> Html {
     html! {
         meta charset="utf-8";
         meta name="viewport" content="width=device-width, initial-scale=1";
@@ -35,7 +35,7 @@ pub(super) fn shared_head(title: &str, color: Option<Color>) -> Markup {
 }
 
 /// The element in which the script shows its messages. Its attributes hold their texts.
-pub(super) fn status_line(words: &Words) -> Markup {
+pub(super) fn status_line(words: &Words) -> Html {
     html! {
         p id="status" role="status" data-unreachable=(words.unreachable) data-copied=(words.copied)
             data-selected=(words.copy_by_hand) {}
@@ -43,11 +43,11 @@ pub(super) fn status_line(words: &Words) -> Markup {
 }
 
 /// A cover. It has no alternative text, because the name that it illustrates is always beside it.
-pub(super) fn picture(cover: &Cover, class: &str) -> Markup {
+pub(super) fn picture(cover: &Cover, class: &str) -> Html {
     html! { img class=(class) src=(cover.url("")) alt="" loading="lazy"; }
 }
 
-pub(super) fn song_lines(song: &Song) -> Markup {
+pub(super) fn song_lines(song: &Song) -> Html {
     let tags = song.title.tags();
     html! {
         p.title dir="auto" { @if tags.title.is_empty() { (song.title.text()) } @else { (tags.title) } }
@@ -56,7 +56,7 @@ pub(super) fn song_lines(song: &Song) -> Markup {
 }
 
 /// Shows whether the station is on air, and whether a DJ is live.
-pub(super) fn badge(broadcast: &Broadcast<'_>, words: &Words) -> Markup {
+pub(super) fn badge(broadcast: &Broadcast<'_>, words: &Words) -> Html {
     let (class, text) = match (&broadcast.live, &broadcast.current) {
         (Some(live), _) if !live.streamer.is_empty() && live.streamer != broadcast.source.name => {
             ("badge live", fill(&words.live_with, &[("name", &live.streamer)]))
@@ -69,7 +69,7 @@ pub(super) fn badge(broadcast: &Broadcast<'_>, words: &Words) -> Markup {
 }
 
 /// The script shows the button.
-pub(super) fn copy_field(text: &str, label: &str, words: &Words) -> Markup {
+pub(super) fn copy_field(text: &str, label: &str, words: &Words) -> Html {
     html! { div.copy { code { (text) } button type="button" aria-label=(label) hidden { (words.copy) } } }
 }
 
@@ -90,7 +90,7 @@ pub(super) enum TimeStyle {
 }
 
 /// A time in the cluster's time zone. The script converts it to the listener's.
-pub(super) fn time(zone: &TimeZone, at_ms: u64, style: TimeStyle) -> Markup {
+pub(super) fn time(zone: &TimeZone, at_ms: u64, style: TimeStyle) -> Html {
     let pattern = if matches!(style, TimeStyle::DayAndClock) { "%Y-%m-%d %H:%M" } else { "%H:%M" };
     let text = local_time(zone, at_ms).strftime(pattern).to_string();
     html! { time.clock[matches!(style, TimeStyle::Clock)] datetime=(timestamp(at_ms)) { (text) } }
@@ -115,7 +115,7 @@ impl Paging {
     }
 
     /// The links to the neighbouring pages. `url` gives a page's URL.
-    pub(super) fn render(&self, label: &str, words: &Words, url: impl Fn(usize) -> String) -> Markup {
+    pub(super) fn render(&self, label: &str, words: &Words, url: impl Fn(usize) -> String) -> Html {
         let Self { page, pages, .. } = *self;
         html! {
             @if pages > 1 {

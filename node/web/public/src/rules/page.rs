@@ -1,7 +1,7 @@
 //! Renders the public page. It is complete without JavaScript; `web/page.js` keeps it current and adds the player.
 
 use jiff::tz::TimeZone;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{
     broadcast::{Broadcast, Stream},
@@ -78,7 +78,7 @@ impl Page<'_> {
         page.into_string()
     }
 
-    fn head(&self) -> Markup {
+    fn head(&self) -> Html {
         let stream = self.selected.map(|(_, stream)| stream);
         let title = match stream {
             Some(stream) if self.query.mount.is_some() && stream.name != self.name => {
@@ -103,7 +103,7 @@ impl Page<'_> {
         }
     }
 
-    fn station(&self, broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
+    fn station(&self, broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Html {
         html! {
             (self.hero(broadcast, stream))
             div { @if broadcast.takes_requests { (panel::render(broadcast.station, self.words)) } }
@@ -120,7 +120,7 @@ impl Page<'_> {
         }
     }
 
-    fn recent_songs(&self, broadcast: &Broadcast<'_>) -> Markup {
+    fn recent_songs(&self, broadcast: &Broadcast<'_>) -> Html {
         html! {
             section.panel.recent aria-labelledby="recent" {
                 h2 id="recent" { (self.words.recent) }
@@ -142,7 +142,7 @@ impl Page<'_> {
     }
 
     /// The script updates elements by position, so the player's ancestors must have the same siblings in every state.
-    fn hero(&self, broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
+    fn hero(&self, broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Html {
         let song = broadcast.current.as_ref().filter(|song| !song.title.text().is_empty());
         let art = song.and_then(|song| Cover::of_title(&song.title)).or_else(|| self.week.as_ref()?.current_cover());
         let art = art.as_ref().unwrap_or(&stream.cover);
@@ -191,7 +191,7 @@ impl Page<'_> {
         }
     }
 
-    fn app_links(&self, broadcast: &Broadcast<'_>, selected: &Stream<'_>) -> Markup {
+    fn app_links(&self, broadcast: &Broadcast<'_>, selected: &Stream<'_>) -> Html {
         let words = self.words;
         let link = |stream: &Stream<'_>, label: &str, url: String| {
             let description = fill(&words.link_for, &[("label", &label), ("name", stream.mount)]);
@@ -228,7 +228,7 @@ impl Page<'_> {
     }
 }
 
-fn empty_state(words: &Words) -> Markup {
+fn empty_state(words: &Words) -> Html {
     html! {
         section.panel.empty {
             (picture(&Cover::Default, "cover"))

@@ -223,7 +223,7 @@ impl Planner<'_> {
             let urls = upstream.into_iter().flat_map(|it| upstream_urls(standby, self.station, it));
             let urls = urls.map(|url| url.replace(' ', "%20")).chain(own).collect();
             settings.relay = relay(urls).map(|relay| RelaySettings { allow_private: standby.is_private, ..relay });
-            settings.silence_after_ms = Some(STANDBY_SILENCE_MS).filter(|_| !settings.playlist.is_empty());
+            settings.silence_after_ms = (!settings.playlist.is_empty()).then_some(STANDBY_SILENCE_MS);
         }
     }
 

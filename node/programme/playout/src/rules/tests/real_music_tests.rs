@@ -59,7 +59,7 @@ async fn mixed(programme: &Programme, frames: Range<u64>, paths: &[PathBuf]) -> 
 /// The tenths of a second for which the momentary loudness is in a hole, just before and after the value at `joint`.
 fn hole_ds(samples: &[f32], joint: usize) -> (usize, usize) {
     let (mut meter, mut is_low) = (EbuR128::new(2, RATE_HZ, Mode::M).unwrap(), Vec::new());
-    for block in samples[joint % BLOCK..].chunks_exact(BLOCK) {
+    for block in samples[joint % BLOCK..].as_chunks::<BLOCK>().0 {
         meter.add_frames_f32(block).unwrap();
         is_low.push(meter.loudness_momentary().unwrap() < HOLE_LUFS);
     }

@@ -74,7 +74,7 @@ impl Departures {
         if self.swept_at.is_some_and(|at| now >= at + RECONNECT_WINDOW) {
             self.left_at.retain(|_, at| now < *at + RECONNECT_WINDOW);
             self.left_at.shrink_to_fit();
-            self.swept_at = Some(now).filter(|_| !self.left_at.is_empty());
+            self.swept_at = (!self.left_at.is_empty()).then_some(now);
         }
     }
 }

@@ -68,7 +68,7 @@ impl Reconnects {
         if self.swept_at.is_some_and(|at| now >= at + ENTRY_TTL) {
             self.known.retain(|_, it| now < it.at + ENTRY_TTL);
             self.known.shrink_to_fit();
-            self.swept_at = Some(now).filter(|_| !self.known.is_empty());
+            self.swept_at = (!self.known.is_empty()).then_some(now);
         }
     }
 }

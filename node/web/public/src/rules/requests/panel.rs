@@ -1,11 +1,11 @@
 //! The part of the public page in which listeners search and request. `web/requests.js` shows it, and fills it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::listing::PHRASE_CHARS_MAX;
 use crate::rules::{language::Words, stations::Station};
 
-pub(crate) fn render(station: &Station, words: &Words) -> Markup {
+pub(crate) fn render(station: &Station, words: &Words) -> Html {
     html! {
         section.panel.requests aria-labelledby="requests" data-station=(station.id) hidden {
             div.heading {
@@ -28,7 +28,7 @@ pub(crate) fn render(station: &Station, words: &Words) -> Markup {
 }
 
 /// The attributes hold the script's messages.
-fn row_template(words: &Words) -> Markup {
+fn row_template(words: &Words) -> Html {
     html! {
         template data-matches=(words.request_matches) data-page=(words.page_of) data-none=(words.request_none)
             data-requested=(words.requested) data-accepted=(words.request_accepted) data-closed=(words.request_closed)

@@ -4,7 +4,7 @@
 
 use autoradio_text::duration::DAY_MS;
 use autoradio_timetable::local_time;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Entry, Schedule};
 use crate::rules::{
@@ -39,7 +39,7 @@ impl Week<'_> {
         Cover::of_show(self.source.mount, self.schedule.now_and_next(self.now_ms).0?.show)
     }
 
-    pub(crate) fn now_and_next(&self) -> Markup {
+    pub(crate) fn now_and_next(&self) -> Html {
         let (now, next) = self.schedule.now_and_next(self.now_ms);
         html! {
             @if let Some(now) = now {
@@ -60,7 +60,7 @@ impl Week<'_> {
     }
 
     /// The week under `heading`. `base` is the node's URL.
-    pub(crate) fn render(&self, heading: &str, base: &str) -> Markup {
+    pub(crate) fn render(&self, heading: &str, base: &str) -> Html {
         let (words, zone) = (self.words, &self.schedule.zone);
         let entries: Vec<_> = self.schedule.during(self.now_ms..self.now_ms + 7 * DAY_MS).take(ENTRIES_MAX).collect();
         // A show that is on air belongs to today, even if it began yesterday.
@@ -96,7 +96,7 @@ impl Week<'_> {
         }
     }
 
-    fn entry(&self, entry: &Entry<'_>) -> Markup {
+    fn entry(&self, entry: &Entry<'_>) -> Html {
         let (show, is_now) = (entry.show, entry.period.contains(&self.now_ms));
         let cover = Cover::of_show(self.source.mount, show);
         html! {
@@ -111,7 +111,7 @@ impl Week<'_> {
         }
     }
 
-    fn period(&self, Entry { period, .. }: &Entry<'_>) -> Markup {
+    fn period(&self, Entry { period, .. }: &Entry<'_>) -> Html {
         let zone = &self.schedule.zone;
         let style = if period.end - period.start > DAY_MS { TimeStyle::DayAndClock } else { TimeStyle::Clock };
         html! { (time(zone, period.start, style)) " – " (time(zone, period.end, style)) }
