@@ -8,12 +8,12 @@
 use autoradio_machine::LogIndex;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use openraft::{CommittedLeaderId, raft::AppendEntriesRequest};
 
 use crate::{
-    Consensus, ConsensusError, ProposalResult, RpcKind, network,
+    Consensus, ConsensusError, ProposalResult, RpcKind,
+    messages::{self, AppendRequest},
     read_index::stopped,
-    types::{LogId, TypeConfig, Vote},
+    types::{Vote, log_id},
 };
 
 impl Consensus {
@@ -23,14 +23,14 @@ impl Consensus {
     /// `Stopped` if the notice cannot be encoded.
     pub fn commit_notice(&self, proposed: &ProposalResult) -> Result<Bytes, ConsensusError> {
         let (node_id, ProposalResult { index, term, .. }) = (self.with_status(|status| status.node_id), proposed);
-        let entry = LogId::new(CommittedLeaderId::new(*term, node_id), *index);
-        let append = AppendEntriesRequest::<TypeConfig> {
+        let entry = log_id(*term, node_id, *index);
+        let append = AppendRequest {
             vote: Vote::new_committed(*term, node_id),
             prev_log_id: Some(entry),
             entries: Vec::new(),
             leader_commit: Some(entry),
         };
-        network::encode(&append).map_err(stopped)
+        messages::encode(&append).map_err(stopped)
     }
 
     /// On a follower: processes a notice, unless the entry at `index` is already known to be committed.

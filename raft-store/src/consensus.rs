@@ -11,10 +11,7 @@ use autoradio_machine::{Command, Level, LogIndex, Machine, NodeId, Response, Rev
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use openraft::{
-    Raft,
-    error::{InitializeError, RaftError},
-};
+use openraft::errors::{InitializeError, RaftError};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -28,13 +25,16 @@ use crate::{
     election::Candidacy,
     handover::TransferFlag,
     log::LogEnd,
+    metrics::MetricsWatch,
+    network::RPC_TIMEOUT_MAX,
     proposals::{LogPosition, ProposalBatcher},
     quorum::Quorum,
     read_index::{stopped, with_timeout},
     shared::SharedMachine,
     snapshot::Snapshots,
     snapshot_fetch::OutgoingSnapshot,
-    types::{Peer, TypeConfig, Vote},
+    snapshot_transfer::IncomingSnapshot,
+    types::{Peer, Raft, Vote},
     version_too_old::VersionGuard,
     votes::Votes,
 };
@@ -62,7 +62,7 @@ pub struct ProposalResult {
 /// A handle to this node's Raft instance. Clones are cheap and share the same instance.
 #[derive(Clone)]
 pub struct Consensus {
-    pub(crate) raft: Raft<TypeConfig>,
+    pub(crate) raft: Raft,
     machine: SharedMachine,
     barrier: ReadBarrier,
     pub(crate) proposals: ProposalBatcher,
@@ -77,11 +77,10 @@ pub struct Consensus {
     applied: AppliedIndex,
     /// The highest log index for which a commit notice was processed.
     pub(crate) noticed_commit_index: Arc<AtomicU64>,
-    /// The disk space that a partly received snapshot takes.
-    pub(crate) received_bytes: Arc<AtomicU64>,
     status: watch::Receiver<RaftStatus>,
     pub(crate) leader: watch::Receiver<Option<NodeId>>,
     pub(crate) snapshots: Snapshots,
+    pub(crate) incoming_snapshot: IncomingSnapshot,
     pub(crate) outgoing_snapshot: OutgoingSnapshot,
     pub(crate) space: SpaceMonitor,
     pub(crate) full_peers: FullPeers,
@@ -189,7 +188,7 @@ impl Consensus {
     /// The current status.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
-        let now = RaftStatus::from_metrics(&self.raft.metrics().value(), &self.quorum);
+        let now = RaftStatus::from_metrics(&MetricsWatch::of(&self.raft).latest(), &self.quorum);
         // Use the published status if only that status has a fatal error. openraft's metrics show no error after a
         // panic or the exit of a critical task.
         let over = self.with_status(|status| status.fatal.is_some().then(|| status.clone()));
@@ -210,9 +209,14 @@ impl Consensus {
         }
     }
 
-    /// The latest vote that this node has cast or seen.
+    /// The latest vote that this node has persisted.
     pub(crate) fn last_vote(&self) -> Vote {
-        self.raft.metrics().with_value(|metrics| metrics.vote)
+        MetricsWatch::of(&self.raft).with_value(|metrics| metrics.vote)
+    }
+
+    /// The latest vote that this node has cast or seen, even if it is not persisted yet.
+    pub(crate) async fn current_vote(&self) -> Result<Vote, ConsensusError> {
+        with_timeout(RPC_TIMEOUT_MAX, self.raft.with_raft_state(|state| *state.vote_ref())).await?.map_err(stopped)
     }
 
     /// Waits until the status satisfies `predicate`. Reads openraft's metrics directly, because the published status
@@ -221,13 +225,13 @@ impl Consensus {
         &self,
         mut predicate: impl FnMut(&RaftStatus) -> bool,
     ) -> Result<RaftStatus, ConsensusError> {
-        let mut metrics = self.raft.metrics();
+        let mut metrics = MetricsWatch::of(&self.raft);
         loop {
             let now = RaftStatus::from_metrics(&metrics.latest(), &self.quorum);
             if predicate(&now) {
                 return Ok(now);
             }
-            metrics.changed().await.map_err(stopped)?;
+            metrics.changed().await?;
         }
     }
 
@@ -279,10 +283,10 @@ impl Consensus {
 
     /// Starts an election now, without a pre-vote.
     pub(crate) async fn elect(&self) -> Result<(), ConsensusError> {
-        self.raft.trigger().elect().await.map_err(stopped)
+        self.raft.trigger().elect(false).await.map_err(stopped)
     }
 }
 
-/// Runs `openraft::testing::Suite`, which needs the crate's private types.
+/// Runs openraft's storage tests, which needs the crate's private types.
 #[cfg(test)]
 mod tests;

@@ -9,25 +9,21 @@
 
 use std::{
     collections::BTreeSet,
-    sync::atomic::Ordering,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use autoradio_machine::NodeId;
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest};
 use tokio::time::Instant;
 
 use crate::{
-    Consensus, ConsensusError, DiskSpace, RaftStatus, Role, network,
+    Consensus, ConsensusError, DiskSpace, RaftStatus, Role,
+    messages::{self, AppendRequest, AppendResponse, Response},
     read_index::{decode_payload, stopped},
-    types::TypeConfig,
     votes::ballot,
 };
 
-/// How long a node with a full disk waits before it rejects a snapshot chunk.
-const DISK_FULL_PAUSE: Duration = Duration::from_secs(2);
 /// How often a leader checks its disk space.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a leader with a full disk tries to transfer leadership. `TRANSFER_TIMEOUT` limits each attempt.
@@ -99,7 +95,7 @@ impl Consensus {
 
     /// Handles an `AppendEntries` RPC.
     pub(crate) async fn handle_append(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let mut request: AppendEntriesRequest<TypeConfig> = decode_payload(payload)?;
+        let mut request: AppendRequest = decode_payload(payload)?;
         let refused = self.space().full && !request.entries.is_empty();
         let before = request.prev_log_id;
         if refused {
@@ -112,35 +108,16 @@ impl Consensus {
             return Err(ConsensusError::NotLeader { leader: None });
         }
         let grants_lease = self.quorum.accept_leader(leader);
-        let mut reply = self.raft.append_entries(request).await;
-        if !grants_lease && !matches!(reply, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
+        let mut reply = AppendResponse::from(self.raft.append_entries(request).await.map_err(stopped)?);
+        if !grants_lease && !matches!(reply, AppendResponse::HigherVote(_)) {
             // Respond with an error, because this node is about to vote for a newer leader. The sender must not count
             // the response towards its leader lease.
             return Err(ConsensusError::NotLeader { leader: None });
         }
-        if refused && matches!(reply, Ok(AppendEntriesResponse::Success)) {
-            reply = Ok(AppendEntriesResponse::PartialSuccess(before));
+        if refused && reply == AppendResponse::Success {
+            reply = AppendResponse::PartialSuccess(before);
         }
-        network::encode(&reply).map_err(stopped)
-    }
-
-    /// Handles one chunk of an `InstallSnapshot` RPC. The last chunk triggers the installation. Heartbeats are sent
-    /// separately.
-    pub(crate) async fn handle_snapshot_chunk(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let request: InstallSnapshotRequest<TypeConfig> = decode_payload(payload)?;
-        // Reject the chunk early, so that the leader does not send the whole snapshot in vain. Pause first, because the
-        // leader retries at once.
-        if self.space().is_full_without(self.received_bytes.load(Ordering::Relaxed)) {
-            tokio::time::sleep(DISK_FULL_PAUSE).await;
-            return Err(ConsensusError::NoSpace("not enough space to receive a snapshot".into()));
-        }
-        let (received_bytes, is_last) = (request.offset.saturating_add(request.data.len() as u64), request.done);
-        self.received_bytes.fetch_max(received_bytes, Ordering::Relaxed);
-        let response = self.raft.install_snapshot(request).await;
-        if is_last {
-            self.received_bytes.store(0, Ordering::Relaxed);
-        }
-        network::encode(&response).map_err(stopped)
+        messages::encode(&Response::Ok(reply)).map_err(stopped)
     }
 
     /// Transfers leadership whenever this node is the leader and its disk is full. Runs until the consensus stops.

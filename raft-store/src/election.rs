@@ -1,8 +1,7 @@
 //! Decides when this node starts an election and which candidates it votes for.
 //!
-//! openraft 0.9 starts an election with a higher term whenever heartbeats stop arriving, and its leader votes for any
-//! candidate. A node that can send but not receive requests would therefore depose the leader again and again. So
-//! openraft's election timer is disabled.
+//! openraft's election timer is disabled. Its timeouts are fixed, and know neither the round trips between the nodes nor
+//! the heartbeats of `leader_heartbeat.rs`.
 //!
 //! Instead, a node that receives no heartbeats runs a pre-vote (Ongaro's dissertation, §9.6), and starts an election
 //! only if a majority would vote for it. A node grants no vote while it is the leader or receives heartbeats from a
@@ -20,19 +19,15 @@ use std::{
 
 use autoradio_machine::NodeId;
 use bytes::Bytes;
-use openraft::{
-    error::RaftError,
-    raft::{VoteRequest, VoteResponse},
-};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, task::JoinSet, time::timeout};
 
 use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind,
     clock::Moment,
-    network,
+    messages::{self, Response, VoteRequest, VoteResponse},
     quorum::Quorum,
-    read_index::{decode_payload, stopped, with_timeout},
+    read_index::{decode_payload, stopped},
     timeouts::STEP_ROUND_TRIPS,
     types::LogId,
     votes::ballot,
@@ -287,14 +282,14 @@ impl Consensus {
     /// Sends a pre-vote request to each of `nodes`.
     fn request_pre_votes(&self, status: &RaftStatus, nodes: impl IntoIterator<Item = NodeId>) -> PreVoteResponses {
         let mut asked = JoinSet::new();
-        let Ok(payload) = network::encode(&self.pre_vote_request()) else { return PreVoteResponses(asked) };
+        let Ok(payload) = messages::encode(&self.pre_vote_request()) else { return PreVoteResponses(asked) };
         for node in nodes {
             let (transport, payload) = (self.transport.clone(), payload.clone());
             let addr = status.addresses.get(&node).cloned().unwrap_or_default();
             let limit = self.quorum.timeouts.for_node(node, PRE_VOTE_TIMEOUT, STEP_ROUND_TRIPS);
             asked.spawn(async move {
                 let answer = transport.call(node, addr, RpcKind::PreVote, payload, limit).await.ok()?;
-                Some((node, network::decode(&answer).ok()?))
+                Some((node, messages::decode(&answer).ok()?))
             });
         }
         PreVoteResponses(asked)
@@ -330,7 +325,7 @@ impl Consensus {
             // node's timeout.
             self.candidacy.0.campaign_now.notify_one();
         }
-        network::encode(&opinion).map_err(stopped)
+        messages::encode(&opinion).map_err(stopped)
     }
 
     /// Whether this node must refuse `candidate`, because it is the leader itself or follows another live leader.
@@ -340,26 +335,26 @@ impl Consensus {
 
     /// Handles a vote request. `is_transfer` is set if the leader chose the candidate in a leadership transfer.
     pub(crate) async fn handle_vote(&self, payload: &[u8], is_transfer: bool) -> Result<Bytes, ConsensusError> {
-        let request: VoteRequest<NodeId> = decode_payload(payload)?;
+        let request: VoteRequest = decode_payload(payload)?;
         let (vote, last) = (self.last_vote(), self.log_end.get());
         let candidate = ballot(&request.vote);
         let is_bound = !is_transfer && self.is_bound(candidate.1);
         if is_bound || request.last_log_id < last || !self.quorum.may_vote(candidate, is_transfer) {
-            let refused: Result<_, RaftError<NodeId>> = Ok(VoteResponse::new(vote, last, false));
-            return network::encode(&refused).map_err(stopped);
+            return messages::encode(&Response::Ok(VoteResponse::new(vote, last, false))).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);
-        // Make openraft adopt the vote as uncommitted first. This ends openraft's own leader lease, which would
-        // otherwise block the vote. openraft still checks the candidate's log afterwards.
-        with_timeout(network::RPC_TIMEOUT_MAX, self.adopt_vote(request.vote)).await??;
-        network::encode(&self.raft.vote(request).await).map_err(stopped)
+        // The lease that counts was checked above. openraft has its own, which it waives if the current leader has
+        // approved the candidate. It still checks the candidate's term and log.
+        let leadership_transfer_from = Some(self.current_vote().await?);
+        let VoteRequest { vote, last_log_id } = request;
+        let response =
+            self.raft.vote(openraft::raft::VoteRequest { vote, last_log_id, leadership_transfer_from }).await;
+        messages::encode(&Response::Ok(response.map_err(stopped)?)).map_err(stopped)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use openraft::CommittedLeaderId;
-
     use super::*;
 
     /// If every granted pre-vote cancelled the node's next campaign, five nodes that keep polling each other would
@@ -378,8 +373,7 @@ mod tests {
 
     #[test]
     fn longer_log_takes_priority() {
-        let claim =
-            |term, index, node| PreVoteRequest { last: Some(LogId::new(CommittedLeaderId::new(term, 1), index)), node };
+        let claim = |term, index, node| PreVoteRequest { last: Some(crate::types::log_id(term, 1, index)), node };
         assert!(claim(2, 5, 1) > claim(1, 9, 3), "a later term");
         assert!(claim(2, 6, 1) > claim(2, 5, 3));
         assert!(claim(2, 5, 3) > claim(2, 5, 1), "the node id breaks ties");

@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-/// The queue length for sync requests. openraft has far fewer appends in flight.
+/// The queue length for sync requests. The log has far fewer appends in flight.
 const WAITERS_MAX: usize = 1_024;
 
 /// A function that makes all earlier writes durable.

@@ -1,9 +1,9 @@
 //! Leadership transfer (Ongaro's dissertation, §3.10). The leader finishes the proposals in flight, waits until the
 //! target voter has its whole log, and tells that voter to start an election at once.
 //!
-//! openraft 0.9 does not implement this. The target sends its vote requests as [`RpcKind::TransferVote`], which voters
-//! grant even though their leader is alive. They still check that the candidate's log is up to date, so no entry can be
-//! lost.
+//! The target sends its vote requests as [`RpcKind::TransferVote`], which voters grant even though their leader is
+//! alive. They still check that the candidate's log is up to date, so no entry can be lost. openraft's own transfer is
+//! not used, because releases before 1.1.0 do not understand it.
 
 use std::{
     sync::{
@@ -15,15 +15,13 @@ use std::{
 
 use autoradio_machine::NodeId;
 use futures_util::future::BoxFuture;
-use openraft::{CommittedLeaderId, raft::AppendEntriesRequest};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind, TransportError,
     election::ELECTION_MAX,
-    network,
+    messages,
     read_index::{decode_payload, stopped},
-    types::{LogId, TypeConfig, Vote},
     votes::Ballot,
 };
 
@@ -95,7 +93,7 @@ impl Consensus {
             // The transfer lets the voters vote for another node, so this node can no longer rely on its leader lease.
             let _lease_release = self.quorum.begin_transfer(status.term);
             let by: Ballot = (status.term, status.node_id);
-            let payload = network::encode(&by).map_err(stopped)?;
+            let payload = messages::encode(&by).map_err(stopped)?;
             let asked = self.transport.call(target, addr, RpcKind::TakeOver, payload, left).await;
             asked.map_err(|error| match error {
                 TransportError::Timeout { .. } => timed_out(),
@@ -131,19 +129,6 @@ impl Consensus {
         let _transfer = TransferGuard::begin(&self.transfer_flag);
         self.elect().await?;
         if self.wait_for_election(status.term).await { Ok(()) } else { Err(ConsensusError::Timeout(ELECTION_MAX)) }
-    }
-
-    /// Makes openraft adopt an uncommitted vote, unless openraft has seen a later vote. The vote is delivered in an
-    /// append request whose `prev_log_id` cannot exist, so the request changes nothing else.
-    pub(crate) async fn adopt_vote(&self, vote: Vote) -> Result<(), ConsensusError> {
-        let impossible_id = LogId::new(CommittedLeaderId::new(vote.leader_id().term, 0), u64::MAX - 1);
-        let empty_append = AppendEntriesRequest::<TypeConfig> {
-            vote,
-            prev_log_id: Some(impossible_id),
-            entries: Vec::new(),
-            leader_commit: None,
-        };
-        self.raft.append_entries(empty_append).await.map(drop).map_err(stopped)
     }
 }
 

@@ -60,12 +60,10 @@ impl LastProposal {
 
 #[cfg(test)]
 mod tests {
-    use openraft::CommittedLeaderId;
-
     use super::*;
 
     fn id(term: u64, index: u64) -> LogId {
-        LogId::new(CommittedLeaderId::new(term, 1), index)
+        crate::types::log_id(term, 1, index)
     }
 
     /// Whether entry 7 of term 2 is lost after these entries are committed. `None` if that is still unknown.

@@ -1,9 +1,9 @@
 //! The leader's heartbeats, which it sends to every node several times per lease.
 //!
-//! openraft's own heartbeats queue behind the entries in flight, and pass through the follower's Raft task, which waits
-//! for its disk. A large value, a snapshot or a slow disk would therefore make followers time out on a healthy leader.
-//! The heartbeats of this module bypass the queue and the Raft task, and are answered from memory. openraft's heartbeat
-//! is triggered only when a node is behind.
+//! openraft's own heartbeats pass through the Raft tasks of both nodes, which wait for their disks, and only one is in
+//! flight at a time. A slow disk or a lost packet would therefore make followers time out on a healthy leader. The
+//! heartbeats of this module bypass the Raft tasks, and are answered from memory. openraft's heartbeat is triggered only
+//! when a node is behind.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,7 +16,7 @@ use tokio::{task::JoinSet, time::MissedTickBehavior};
 use crate::{
     Consensus, ConsensusError, Options, RaftStatus, Role, RpcKind,
     clock::Moment,
-    network,
+    messages,
     read_index::{decode_payload, stopped},
     timeouts::RPC_ROUND_TRIPS,
     votes::ballot,
@@ -52,8 +52,8 @@ struct HeartbeatResponse {
 /// Decodes a [`HeartbeatResponse`], followed by the node's configured election timeout. Earlier releases neither send
 /// nor read the timeout.
 fn read_response(response: &[u8]) -> Option<(HeartbeatResponse, Duration)> {
-    let earlier = |_| network::decode(response).map(|reply| (reply, Options::ELECTION.0));
-    network::decode(response).or_else(earlier).ok()
+    let earlier = |_| messages::decode(response).map(|reply| (reply, Options::ELECTION.0));
+    messages::decode(response).or_else(earlier).ok()
 }
 
 /// The heartbeat state for one node.
@@ -95,7 +95,7 @@ impl Consensus {
         let promises = self.quorum.accept_leader((term, leader));
         let is_followed = self.with_status(|status| status.term == term && status.leader == Some(leader));
         let follows = is_followed && self.applied_index() >= applied;
-        network::encode(&(HeartbeatResponse { promises, follows }, self.quorum.timeouts.configured().0))
+        messages::encode(&(HeartbeatResponse { promises, follows }, self.quorum.timeouts.configured().0))
             .map_err(stopped)
     }
 
@@ -156,7 +156,7 @@ impl Consensus {
     /// Sends one heartbeat, and returns the node's election timeout if it responds.
     async fn send_heartbeat(self, node: NodeId, addr: String, request: Heartbeat) -> Option<Duration> {
         let (sent_at, timeouts) = (self.quorum.now(), &self.quorum.timeouts);
-        let payload = network::encode(&request).ok()?;
+        let payload = messages::encode(&request).ok()?;
         let limit = timeouts.for_node(node, timeouts.configured().0, RPC_ROUND_TRIPS);
         let call = self.transport.call(node, addr, RpcKind::Heartbeat, payload, limit);
         // Errors need no handling: the node's last acknowledgement simply gets older.
@@ -183,8 +183,8 @@ mod tests {
     #[test]
     fn responses_are_readable_across_releases() {
         let (reply, timeout) = (|| HeartbeatResponse { promises: true, follows: false }, Duration::from_secs(5));
-        let (earlier, current) = (network::encode(&reply()).unwrap(), network::encode(&(reply(), timeout)).unwrap());
-        assert!(network::decode::<HeartbeatResponse>(&current).unwrap().promises);
+        let (earlier, current) = (messages::encode(&reply()).unwrap(), messages::encode(&(reply(), timeout)).unwrap());
+        assert!(messages::decode::<HeartbeatResponse>(&current).unwrap().promises);
         assert_eq!(read_response(&earlier).unwrap().1, Options::ELECTION.0);
         assert_eq!(read_response(&current).unwrap().1, timeout);
     }

@@ -12,15 +12,13 @@ use std::{
     fmt::Debug,
     io,
     ops::{Bound, ControlFlow, RangeBounds},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
 };
 
 use autoradio_machine::{Command, Level, Machine, NodeId};
 use openraft::{
-    EntryPayload, LogState, OptionalSend, RaftLogReader, StorageIOError, storage::LogFlushed, storage::RaftLogStorage,
+    EntryPayload, LogState, OptionalSend, RaftLogReader,
+    storage::{IOFlushed, RaftLogStorage},
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::oneshot;
@@ -31,7 +29,7 @@ use crate::{
     last_proposal::LastProposal,
     shared::SharedMachine,
     threads::Mutex,
-    types::{Entry, LogId, StorageError, TypeConfig, Vote},
+    types::{Entry, LogId, TypeConfig, Vote},
     unsynced_appends::UnsyncedAppends,
     votes::{Ballot, ballot},
     watermark::Watermark,
@@ -55,15 +53,13 @@ pub(crate) struct LogStore {
     /// Updated on the flusher thread after each sync.
     watermark: Option<Arc<Mutex<Watermark>>>,
     node_id: NodeId,
-    /// Whether the saved vote makes this node the leader. If so, this node proposed the entries that are appended.
-    is_leader: Arc<AtomicBool>,
     unsynced: UnsyncedAppends,
     /// Pending disk operations of any kind. A node whose disk is stalled cannot lead.
     waits: DiskWaits,
     last_proposal: LastProposal,
     end: LogEnd,
-    /// The ballot of the last durable vote.
-    durable_ballot: Arc<Mutex<Option<Ballot>>>,
+    /// The last vote that was saved since the start. Its ballot is durable, but its `committed` flag may not be.
+    saved_vote: Arc<Mutex<Option<Vote>>>,
     first_release: Arc<Mutex<Option<first_release::Boundary>>>,
     /// The state machine, from which the log reads the cluster's feature level.
     applied: Arc<Mutex<Option<SharedMachine>>>,
@@ -94,12 +90,11 @@ impl LogStore {
             disk,
             watermark: watermark.map(|watermark| Arc::new(Mutex::new(watermark))),
             node_id,
-            is_leader: Arc::default(),
             unsynced: UnsyncedAppends::default(),
             waits,
             last_proposal: LastProposal::default(),
             end: LogEnd::default(),
-            durable_ballot: Arc::default(),
+            saved_vote: Arc::default(),
             first_release: Arc::default(),
             applied: Arc::default(),
         }
@@ -110,7 +105,7 @@ impl LogStore {
         self.end.clone()
     }
 
-    /// The entries that this node appended as leader and has not synced yet.
+    /// The entries that this node has appended and not synced yet.
     pub(crate) fn unsynced(&self) -> UnsyncedAppends {
         self.unsynced.clone()
     }
@@ -124,8 +119,13 @@ impl LogStore {
         self.last_proposal.clone()
     }
 
-    fn durable_ballot(&self) -> Option<Ballot> {
-        *self.durable_ballot.lock().expect(UNPOISONED)
+    fn saved_vote(&self) -> Option<Vote> {
+        *self.saved_vote.lock().expect(UNPOISONED)
+    }
+
+    /// Whether the saved vote makes this node the leader. If so, this node proposed the entries that are appended.
+    fn is_leader(&self) -> bool {
+        self.saved_vote().is_some_and(|vote| vote.committed && vote.leader_id.node_id == self.node_id)
     }
 
     /// The ballot of the last candidate that this node voted for, or of the last leader that it followed. `None` for a
@@ -337,38 +337,37 @@ fn invalid(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_owned())
 }
 
-fn read_error(error: io::Error) -> StorageError {
-    StorageIOError::read_logs(openraft::AnyError::new(&error)).into()
-}
-
-fn write_error(error: io::Error) -> StorageError {
-    StorageIOError::write_logs(openraft::AnyError::new(&error)).into()
-}
-
 impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> io::Result<Vec<Entry>> {
         let (start, end) = half_open(&range);
-        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, usize::MAX)).await.map_err(read_error)
+        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, usize::MAX)).await
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
-        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, READ_BYTES_MAX))
-            .await
-            .map_err(read_error)
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.run_read(&key(start, 0), move |log, _| log.read_entries(start..end, READ_BYTES_MAX)).await
+    }
+
+    /// A vote from before the start has its `committed` flag cleared. A restarted node thus knows no leader, and a
+    /// restarted leader must win a new election.
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        if let Some(vote) = self.saved_vote() {
+            return Ok(Some(vote));
+        }
+        Ok(self.mark::<Vote>(VOTE)?.map(|vote| Vote { committed: false, ..vote }))
     }
 }
 
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
-        let last_purged_log_id = self.purged().map_err(read_error)?;
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
+        let last_purged_log_id = self.purged()?;
         // Use the purge mark if it is newer than the last stored entry. That can happen after a crash between syncing
         // the mark and removing the entries.
-        let last_log_id = self.last().map_err(read_error)?.max(last_purged_log_id);
+        let last_log_id = self.last()?.max(last_purged_log_id);
         self.end.set(last_log_id);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
@@ -377,95 +376,85 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    /// Persists a vote. Skips the write if only the `committed` flag changed, because `read_vote` clears that flag
-    /// anyway. This saves two sequential syncs per election: one on the leader and one on its voters.
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        self.is_leader.store(false, Ordering::Release);
-        let (vote, new_ballot) = (*vote, Some(ballot(vote)));
-        if self.durable_ballot() != new_ballot {
-            self.set_mark(VOTE, &vote).map_err(write_error)?;
+    /// Persists a vote. Skips the write if only the `committed` flag changed, because a restart clears that flag anyway.
+    /// This saves two sequential syncs per election: one on the leader and one on its voters.
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let vote = *vote;
+        if self.saved_vote().is_none_or(|saved| ballot(&saved) != ballot(&vote)) {
+            self.set_mark(VOTE, &vote)?;
             // This sync also makes all earlier appends durable.
-            self.sync_and_update(move |watermark| watermark.advance(Some(vote), None)).await.map_err(write_error)?;
-            *self.durable_ballot.lock().expect(UNPOISONED) = new_ballot;
+            self.sync_and_update(move |watermark| watermark.advance(Some(vote), None)).await?;
         }
-        let is_leader = vote.committed && vote.leader_id.voted_for() == Some(self.node_id);
-        self.is_leader.store(is_leader, Ordering::Release);
+        *self.saved_vote.lock().expect(UNPOISONED) = Some(vote);
         Ok(())
-    }
-
-    /// Returns the vote with its `committed` flag cleared, so that a restarted leader must win a new election.
-    ///
-    /// Otherwise openraft would resume leadership at once, with a commit mark that may be stale, and serve reads that
-    /// miss acknowledged writes. The leader could also reuse the indexes of entries that its own disk has lost but its
-    /// followers still have. An election in a new term establishes which entries are committed.
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        let vote: Option<Vote> = self.mark(VOTE).map_err(read_error)?;
-        Ok(vote.map(|vote| Vote { committed: false, ..vote }))
     }
 
     /// Saves the commit mark: the last log entry that the node applies when it restarts (openraft #1511). The mark is
     /// synced only after a configuration change, by [`LogStore::sync_committed`].
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         match committed {
-            Some(id) => self.set_mark(COMMITTED, &id).map_err(write_error),
+            Some(id) => self.set_mark(COMMITTED, &id),
             None => Ok(()),
         }
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        self.mark(COMMITTED).map_err(read_error)
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        self.mark(COMMITTED)
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<TypeConfig>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.unsynced.check().map_err(write_error)?;
+        self.unsynced.wait_for_room().await?;
         let entries: Vec<_> = entries.into_iter().collect();
-        self.check_skipped_release(&entries).await.map_err(write_error)?;
+        self.check_skipped_release(&entries).await?;
         let mut proposed = None;
         let entries = entries.into_iter().inspect(|entry| {
             proposed = matches!(entry.payload, EntryPayload::Normal(_)).then_some(entry.log_id).or(proposed);
         });
-        let ends = self.write_entries(entries).map_err(write_error)?;
-        let update = move |watermark: &mut Watermark| watermark.advance(None, ends.map(|(_, last)| last));
-        let Some((first, _)) = ends.filter(|_| self.is_leader.load(Ordering::Acquire)) else {
-            self.sync_then_update(update, |result| callback.log_io_completed(result));
+        let Some((first, last)) = self.write_entries(entries)? else {
+            self.sync_then_update(|_| Ok(()), |result| callback.io_completed(result));
             return Ok(());
         };
-        if let Some(entry) = proposed {
+        if let Some(entry) = proposed
+            && self.is_leader()
+        {
             self.last_proposal.track(entry);
         }
-        // Report the leader's append as complete at once, so that followers write in parallel. See `UnsyncedAppends`.
         let unsynced = self.unsynced();
         unsynced.begin(first.index);
-        self.sync_then_update(update, move |result| unsynced.end(first.index, result));
-        callback.log_io_completed(Ok(()));
+        let done = move |result: io::Result<()>| {
+            unsynced.end(first.index, result.as_ref().copied());
+            callback.io_completed(result);
+        };
+        self.sync_then_update(move |watermark| watermark.advance(None, Some(last)), done);
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
+    async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {
+        let from = last_kept.map_or(0, |id| id.index.saturating_add(1));
         // Reset the watermark first, because it must never point to a removed entry.
-        self.sync_and_update(Watermark::forget_entries).await.map_err(write_error)?;
+        self.sync_and_update(Watermark::forget_entries).await?;
         // Finding the new last entry may need a disk read before `from`, hence the empty start key.
         let removed = self.run_read(&[], move |log, wait| {
-            log.remove(&key(from.index, 0), &key(u64::MAX, u16::MAX), wait)?;
+            log.remove(&key(from, 0), &key(u64::MAX, u16::MAX), wait)?;
             Ok(log.last()?.max(log.purged()?))
         });
-        self.end.set(removed.await.map_err(write_error)?);
-        self.sync_and_update(|_| Ok(())).await.map_err(write_error)
+        self.end.set(removed.await?);
+        self.sync_and_update(|_| Ok(())).await
     }
 
     /// Removes the entries up to `upto`. The purge mark is synced first, because missing entries without the mark would
     /// look like corruption.
-    async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
-        self.set_mark(PURGED, &upto).map_err(write_error)?;
-        self.sync_and_update(|_| Ok(())).await.map_err(write_error)?;
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+        self.set_mark(PURGED, &upto)?;
+        self.sync_and_update(|_| Ok(())).await?;
         // Advance the end of the log to `upto` if needed, because an installed snapshot may be ahead of the log.
         self.end.set(self.end.get().max(Some(upto)));
         let end = key(upto.index.saturating_add(1), 0);
-        self.run_read(&[], move |log, wait| log.remove(&[], &end, wait)).await.map_err(write_error)
+        self.run_read(&[], move |log, wait| log.remove(&[], &end, wait)).await
     }
 }
 

@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 
 use crate::{
     Consensus, ConsensusError,
-    read_index::{with_timeout, write_error},
+    read_index::{Rounds, with_timeout},
     types::Peer,
 };
 
@@ -24,13 +24,10 @@ impl Consensus {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
-            self.check_space()?;
-            let peer = Peer { addr };
-            if self.status().addresses.contains_key(&node) {
-                return self.change(ChangeMembers::SetNodes(BTreeMap::from([(node, peer)])), true, timeout).await;
-            }
-            with_timeout(timeout, self.raft.add_learner(node, peer, false)).await?.map_err(write_error)?;
-            Ok(())
+            let nodes = BTreeMap::from([(node, Peer { addr })]);
+            let is_member = self.status().addresses.contains_key(&node);
+            let change = if is_member { ChangeMembers::SetNodes(nodes) } else { ChangeMembers::AddNodes(nodes) };
+            self.change(change, true, timeout).await
         })
     }
 
@@ -56,7 +53,9 @@ impl Consensus {
         timeout: Duration,
     ) -> Result<(), ConsensusError> {
         self.check_space()?;
-        with_timeout(timeout, self.raft.change_membership(change, retain)).await?.map_err(write_error)?;
+        let rounds = Rounds::new(&self.raft, &self.quorum);
+        let write = rounds.write_when_confirmed(|| self.raft.change_membership(change.clone(), retain));
+        with_timeout(timeout, write).await??;
         Ok(())
     }
 }

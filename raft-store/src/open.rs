@@ -3,8 +3,8 @@
 use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 
 use autoradio_machine::{NodeId, SnapshotError};
-use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
-use openraft::{Config, SnapshotPolicy};
+use autoradio_runtime::watched::WatchExt;
+use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
@@ -17,20 +17,21 @@ use crate::{
     identity,
     journal_over_sled::SledDisk,
     log::LogStore,
+    metrics::MetricsWatch,
     network, quarantine,
     quorum::Quorum,
     sled_folder::to_store_error,
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     state::StateMachine,
-    types::Metrics,
     version_too_old::VersionGuard,
     watermark::Watermark,
 };
 
 /// Maximum number of entries in one append. The follower syncs them together.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
-/// The size of a snapshot chunk. It must stay well below the message size limit between peers.
-const SNAPSHOT_CHUNK_BYTES: u64 = 1024 * 1024;
+/// openraft's election timeout, which is also its leader lease. Ours are in `quorum.rs`. This one only decides after how
+/// long without a write the next write must first confirm the leadership.
+const OPENRAFT_LEASE_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// The storage backends of a node.
 #[derive(Clone)]
@@ -168,23 +169,24 @@ pub(crate) fn state(
 }
 
 /// Builds openraft's configuration. openraft uses `heartbeat_interval` as its RPC timeout, so that field is set to our
-/// longest timeout. openraft's heartbeat and election timers are disabled: `leader_heartbeat.rs` and `election.rs`
-/// replace them.
+/// longest timeout. openraft neither sends heartbeats nor changes the leader on its own: `leader_heartbeat.rs`,
+/// `election.rs` and `handover.rs` do that.
 pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
     let rpc_timeout_ms = u64::try_from(network::RPC_TIMEOUT_MAX.as_millis()).unwrap_or(u64::MAX / 4);
     Config {
         cluster_name: format!("{:x}", identity.cluster_id),
         heartbeat_interval: rpc_timeout_ms,
-        election_timeout_min: rpc_timeout_ms + 1,
-        election_timeout_max: rpc_timeout_ms + 2,
+        election_timeout_min: OPENRAFT_LEASE_MS - 1,
+        election_timeout_max: OPENRAFT_LEASE_MS,
+        enable_tick: false,
         enable_heartbeat: false,
         enable_elect: false,
+        enable_leader_restore: Some(false),
+        removed_leader_step_down: StepDownPolicy::Never,
         install_snapshot_timeout: rpc_timeout_ms,
         max_payload_entries: PAYLOAD_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_every_entries),
-        replication_lag_threshold: options.snapshot_every_entries.max(options.keep_entries),
         max_in_snapshot_log_to_keep: options.keep_entries,
-        snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES,
         ..Config::default()
     }
 }
@@ -210,7 +212,7 @@ const RAFT_TASK_EXITED: &str = "the Raft task exited without reporting an error"
 /// status always has a fatal error. Otherwise a node whose Raft task or critical task died would look like a leader
 /// forever.
 pub(crate) fn publish_status(
-    mut metrics: watch::Receiver<Metrics>,
+    mut metrics: MetricsWatch,
     applied: AppliedIndex,
     quorum: Quorum,
     critical_tasks: CriticalTasks,

@@ -1,5 +1,5 @@
 //! Batches proposals. All commands that arrive while an entry is in flight share the next entry, so together they cost
-//! one fdatasync per node. Batching is needed because openraft 0.9 syncs each entry before it handles the next.
+//! one fdatasync per node. One entry also costs less to store and to replicate than many.
 
 use std::{future::Future, sync::Arc, time::Duration};
 

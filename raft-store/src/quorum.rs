@@ -5,8 +5,7 @@
 //! dissertation, §6.4.1), and may respond without contacting the other nodes.
 //!
 //! The lease is checked at the time of each response, on a clock that keeps running while the process is stopped.
-//! openraft 0.9 cannot be used for this: it reports the age of the last acknowledgement only in its metrics, which may
-//! be stale.
+//! openraft's lease cannot be used for this: its clock stops with the machine, and it does not see our heartbeats.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

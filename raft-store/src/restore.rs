@@ -11,16 +11,17 @@ use std::{
 use autoradio_machine::{Event, LogIndex, Machine, NodeId};
 use futures_util::future::BoxFuture;
 use openraft::{
-    CommittedLeaderId,
+    RaftLogReader,
     storage::{RaftLogStorage, RaftStateMachine},
 };
 
 use crate::{
     Consensus, Identity, Observer, Options, StoreError, files,
+    log::LogStore,
     open::{self, NodeFolder},
     snapshot::{SnapshotState, Snapshots},
     state::StateMachine,
-    types::{LogId, Membership, Peer, SnapshotMeta, StorageError},
+    types::{Membership, Peer, SnapshotMeta, log_id},
     version_too_old::VersionGuard,
 };
 
@@ -66,10 +67,12 @@ impl Consensus {
         let NodeFolder { storage, watermark, space, flusher, .. } = open::folder(&Options::new(new.clone()), identity)?;
         let voters = BTreeSet::from([identity.node_id]);
         let nodes = BTreeMap::from([(identity.node_id, Peer { addr: addr.to_owned() })]);
-        let first = LogId::new(CommittedLeaderId::new(0, 0), 1);
+        let first = log_id(0, 0, 1);
+        let members =
+            openraft::Membership::new(vec![voters], nodes).map_err(std::io::Error::other).map_err(io("creating"))?;
         let meta = SnapshotMeta {
             last_log_id: Some(first),
-            last_membership: Membership::new(Some(first), openraft::Membership::new(vec![voters], nodes)),
+            last_membership: Membership::new(Some(first), members),
             snapshot_id: "seed".into(),
         };
         let written =
@@ -121,10 +124,7 @@ impl Consensus {
 }
 
 /// Applies all log entries after the snapshot. Returns the last applied index and the voters at that point.
-async fn apply_all(
-    log: &mut impl RaftLogStorage<crate::types::TypeConfig>,
-    state: &mut StateMachine,
-) -> Result<(LogIndex, Vec<NodeId>), StorageError> {
+async fn apply_all(log: &mut LogStore, state: &mut StateMachine) -> std::io::Result<(LogIndex, Vec<NodeId>)> {
     let last = log.get_log_state().await?.last_log_id.map_or(0, |id| id.index);
     loop {
         let applied = state.applied_state().await?.0.map(|id| id.index);
@@ -136,7 +136,7 @@ async fn apply_all(
         if entries.is_empty() || state.outdated.get().is_some() {
             break;
         }
-        state.apply(entries).await?;
+        state.apply_all(entries).await?;
     }
     let (applied, membership) = state.applied_state().await?;
     Ok((applied.map_or(0, |id| id.index), membership.membership().voter_ids().collect()))

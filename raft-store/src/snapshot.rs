@@ -17,7 +17,7 @@ use crate::{
     disk::Files,
     snapshot_data::SnapshotData,
     threads::Mutex,
-    types::{LogId, SnapshotMeta},
+    types::{LogId, Snapshot, SnapshotMeta},
 };
 
 /// The format that this program writes, and the newest that it reads.
@@ -25,7 +25,7 @@ const FORMAT: u8 = 1;
 const MAGIC: &[u8; 7] = b"ARSNAP\n";
 const RETAINED_SNAPSHOTS: usize = 2;
 const CHECKSUM_BYTES: usize = 4;
-/// The header size: the magic, the format version, and the length of openraft's metadata.
+/// The header size: the magic, the format version, and the length of the metadata.
 const HEADER_BYTES: usize = MAGIC.len() + 1 + 4;
 /// The buffer size for verifying a file.
 const READ_BYTES: usize = 64 << 10;
@@ -47,13 +47,18 @@ pub(crate) struct Snapshots {
 
 const UNPOISONED: &str = "the snapshot lock is not poisoned";
 
-/// An encoded snapshot: openraft's metadata and the serialized state machine.
+/// An encoded snapshot: its metadata and the serialized state machine.
 pub(crate) struct StoredSnapshot {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: SnapshotData,
 }
 
 impl StoredSnapshot {
+    pub(crate) fn into_raft_snapshot(self) -> Snapshot {
+        let SnapshotMeta { last_log_id, last_membership, .. } = self.meta.clone();
+        Snapshot { meta: openraft::SnapshotMeta { last_log_id, last_membership }, snapshot: self }
+    }
+
     /// The format version of the serialized state machine.
     pub(crate) fn state_format(&self) -> io::Result<u8> {
         self.machine.chunk(0, 1)?.first().copied().ok_or_else(|| io::ErrorKind::UnexpectedEof.into())

@@ -1,14 +1,10 @@
-//! The serialized state machine of a snapshot, as a range of an open file. openraft sends and receives it in chunks.
+//! The serialized state machine of a snapshot, as a range of an open file.
 
 use std::{
-    io::{self, Read, SeekFrom, Write},
+    io::{self, Read, Write},
     ops::Range,
     os::unix::fs::FileExt,
-    pin::Pin,
-    task::{Context, Poll},
 };
-
-use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
 use crate::{blocking::blocking, disk::OpenFile};
 
@@ -99,42 +95,5 @@ impl Write for SnapshotData {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    }
-}
-
-impl AsyncRead for SnapshotData {
-    fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(self.get_mut().read(buffer.initialize_unfilled()).map(|count| buffer.advance(count)))
-    }
-}
-
-impl AsyncWrite for SnapshotData {
-    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Poll::Ready(self.get_mut().write(bytes))
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncSeek for SnapshotData {
-    fn start_seek(mut self: Pin<&mut Self>, to: SeekFrom) -> io::Result<()> {
-        let position = match to {
-            SeekFrom::Start(offset) => Some(offset),
-            SeekFrom::End(by) => self.length.checked_add_signed(by),
-            SeekFrom::Current(by) => self.position.checked_add_signed(by),
-        };
-        // Reject seeks past the end, because a snapshot with a gap could never be complete.
-        self.position = position.filter(|position| *position <= self.length).ok_or(io::ErrorKind::InvalidInput)?;
-        Ok(())
-    }
-
-    fn poll_complete(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<u64>> {
-        Poll::Ready(Ok(self.position))
     }
 }

@@ -17,15 +17,14 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Consensus, ConsensusError, RpcKind, StoreError, Transport,
     log::LogStore,
-    network,
+    messages,
     read_index::{decode_payload, stopped},
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
+    snapshot_transfer::CHUNK_BYTES,
     threads::Mutex,
     types::SnapshotMeta,
 };
 
-/// The chunk size. It must stay well below the message size limit between peers.
-const CHUNK_BYTES: usize = 1024 * 1024;
 /// The timeout for receiving one chunk. It allows for the peer having to write a snapshot before it sends the first
 /// chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -82,7 +81,7 @@ impl Consensus {
         let response = ChunkResponse { meta: stored.meta.clone(), total_bytes: stored.machine.length(), bytes };
         self.outgoing_snapshot
             .set((request.offset.saturating_add(CHUNK_BYTES as u64) < response.total_bytes).then_some(stored));
-        network::encode(&response).map_err(stopped)
+        messages::encode(&response).map_err(stopped)
     }
 
     async fn choose_snapshot(&self, at_least: LogIndex) -> Result<Arc<StoredSnapshot>, ConsensusError> {
@@ -152,9 +151,9 @@ async fn fetch_from(
     let mut id: Option<String> = None;
     loop {
         let request = ChunkRequest { at_least, id: id.clone(), offset: machine.length() };
-        let payload = network::encode(&request).map_err(|e| e.to_string())?;
+        let payload = messages::encode(&request).map_err(|e| e.to_string())?;
         let answer = transport.call(node, addr.to_owned(), RpcKind::Fetch, payload, CHUNK_TIMEOUT);
-        let response: ChunkResponse = network::decode(&answer.await.map_err(|e| e.to_string())?)?;
+        let response: ChunkResponse = messages::decode(&answer.await.map_err(|e| e.to_string())?)?;
         if id.get_or_insert_with(|| response.meta.snapshot_id.clone()) != &response.meta.snapshot_id {
             return Err(format!("node {node:x} switched to another snapshot during the transfer"));
         }

@@ -1,12 +1,13 @@
 //! Adapts the state machine to openraft's `RaftStateMachine` trait.
-#![allow(clippy::result_large_err, reason = "openraft defines these error types")]
 
 use std::{io, sync::Arc};
 
 use autoradio_machine::{Command, Event, LogIndex, Machine, Rules, changes_configuration};
+use futures_util::{Stream, TryStreamExt};
 use openraft::{
-    AnyError, EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, StorageIOError,
-    storage::RaftStateMachine,
+    EntryPayload, OptionalSend, RaftSnapshotBuilder,
+    storage::{EntryResponder, RaftStateMachine},
+    type_config::alias::SnapshotMetaOf,
 };
 
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
     shared::SharedMachine,
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     snapshot_data::SnapshotData,
-    types::{Entry, LogId, Membership, Outcome, Reply, Snapshot, SnapshotMeta, StorageError, TypeConfig},
+    types::{Entry, LogId, Membership, Outcome, Reply, Snapshot, SnapshotMeta, TypeConfig},
     unsynced_appends::UnsyncedAppends,
     version_too_old::VersionGuard,
 };
@@ -113,7 +114,7 @@ impl StateMachine {
 
     /// Applies entries until an entry needs a newer release. From then on, the state stays unchanged until the node is
     /// upgraded. The remaining entries are still reported as applied, because openraft treats any error as fatal.
-    async fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
+    pub(crate) async fn apply_all(&mut self, entries: Vec<Entry>) -> io::Result<Vec<Reply>> {
         let (mut replies, mut events, mut index) = (Vec::with_capacity(entries.len()), Vec::new(), 0);
         let (all, level) = (entries.len(), self.machine.level());
         if let Err(reason) = self.outdated.check(&self.machine) {
@@ -165,10 +166,6 @@ impl StateMachine {
     }
 }
 
-fn snapshot_error(verb: ErrorVerb, error: &(impl std::error::Error + 'static)) -> StorageError {
-    StorageIOError::new(ErrorSubject::Snapshot(None), verb, AnyError::new(error)).into()
-}
-
 /// Writes a snapshot of the state as it was when the builder was created.
 pub(crate) struct SnapshotWriter {
     state: SnapshotState,
@@ -176,38 +173,36 @@ pub(crate) struct SnapshotWriter {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
-    async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        let stored = self
-            .snapshots
-            .write_with_retry(self.state.clone())
-            .await
-            .map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
-        Ok(to_raft_snapshot(stored))
-    }
-}
+    type SnapshotData = StoredSnapshot;
 
-fn to_raft_snapshot(stored: StoredSnapshot) -> Snapshot {
-    Snapshot { meta: stored.meta, snapshot: Box::new(stored.machine) }
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        Ok(self.snapshots.write_with_retry(self.state.clone()).await?.into_raft_snapshot())
+    }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotData = StoredSnapshot;
     type SnapshotBuilder = SnapshotWriter;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Reply>, StorageError>
+    /// Responds only after the whole batch is visible to readers.
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
-        let entries: Vec<_> = entries.into_iter().collect();
+        let (entries, responders): (Vec<Entry>, Vec<_>) = entries.try_collect().await?;
         if let Some(last) = entries.last() {
-            let durable = self.unsynced.wait_durable(last.log_id.index).await;
-            durable.map_err(|error| StorageIOError::write_logs(AnyError::new(&error)))?;
+            self.unsynced.wait_durable(last.log_id.index).await?;
         }
-        Ok(self.apply_all(entries).await.map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))?)
+        for (reply, responder) in self.apply_all(entries).await?.into_iter().zip(responders) {
+            if let Some(responder) = responder {
+                responder.send(reply);
+            }
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
@@ -219,21 +214,17 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotData>, StorageError> {
-        self.snapshots.run(Snapshots::receiver).await.map(Box::new).map_err(|e| snapshot_error(ErrorVerb::Write, &e))
-    }
-
-    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Box<SnapshotData>) -> Result<(), StorageError> {
-        let received = StoredSnapshot { meta: meta.clone(), machine: *snapshot };
-        let read = self.snapshots.run(move |snapshots| snapshots.load(received)).await;
-        let state =
-            read.map_err(|e| snapshot_error(ErrorVerb::Read, &e))?.map_err(|e| snapshot_error(ErrorVerb::Read, &e))?;
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMetaOf<TypeConfig>,
+        received: StoredSnapshot,
+    ) -> io::Result<()> {
+        let state = self.snapshots.run(move |snapshots| snapshots.load(received)).await?.map_err(io::Error::other)?;
         let machine = state.machine.clone();
-        self.snapshots.write_with_retry(state).await.map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
+        self.snapshots.write_with_retry(state).await?;
         let before = (std::mem::replace(&mut self.machine, machine.clone()), self.shared.publish(machine));
         // Dropping a large state is slow, so do it on a blocking thread.
-        let dropped = self.snapshots.run(move |_| drop(before)).await;
-        dropped.map_err(|e| snapshot_error(ErrorVerb::Write, &e))?;
+        self.snapshots.run(move |_| drop(before)).await?;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         let index = meta.last_log_id.map_or(0, |id| id.index);
@@ -243,9 +234,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         let wrong = match self.snapshots.run(Snapshots::newest).await {
-            Ok(Ok((stored, wrong))) if wrong.is_empty() => return Ok(stored.map(to_raft_snapshot)),
+            Ok(Ok((stored, wrong))) if wrong.is_empty() => return Ok(stored.map(StoredSnapshot::into_raft_snapshot)),
             Ok(Ok((_, wrong))) => wrong.join("; "),
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),
@@ -264,10 +255,6 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 Ok::<_, io::Error>(StoredSnapshot { meta: state.meta, machine })
             })
         });
-        let stored = written
-            .await
-            .map_err(|e| snapshot_error(ErrorVerb::Write, &e))?
-            .map_err(|e| snapshot_error(ErrorVerb::Read, &e))?;
-        Ok(Some(to_raft_snapshot(stored)))
+        Ok(Some(written.await??.into_raft_snapshot()))
     }
 }

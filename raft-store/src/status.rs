@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::{LogIndex, NodeId};
-use openraft::{ServerState, error::Fatal};
+use openraft::{ServerState, errors::Fatal};
 
-use crate::{quorum::Quorum, types::Metrics};
+use crate::{
+    quorum::Quorum,
+    types::{LogId, Metrics},
+};
 
 /// A node's Raft role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -90,7 +93,7 @@ impl RaftStatus {
 
     pub(crate) fn from_metrics(metrics: &Metrics, quorum: &Quorum) -> Self {
         let membership = metrics.membership_config.membership();
-        let index = |id: &Option<openraft::LogId<NodeId>>| id.map_or(0, |id| id.index);
+        let index = |id: &Option<LogId>| id.map_or(0, |id| id.index);
         let voters: Vec<NodeId> = membership.voter_ids().collect();
         let status = Self {
             node_id: metrics.id,
@@ -107,7 +110,7 @@ impl RaftStatus {
             applied_term: metrics.last_applied.map_or(0, |id| id.leader_id.term),
             snapshot_index: index(&metrics.snapshot),
             purged_index: index(&metrics.purged),
-            learners: membership.learner_ids().filter(|id| !voters.contains(id)).collect(),
+            learners: membership.nodes().map(|(id, _)| *id).filter(|id| !voters.contains(id)).collect(),
             addresses: membership.nodes().map(|(id, peer)| (*id, peer.addr.clone())).collect(),
             voters,
             voter_sets: membership.get_joint_config().iter().map(|set| set.iter().copied().collect()).collect(),

@@ -1,18 +1,17 @@
-//! Tracks the entries that a leader has appended but not yet synced to its own disk.
+//! Tracks the entries that this node has appended but not yet synced to its own disk.
 //!
-//! Raft lets a leader replicate entries while it writes them itself, which removes one sync from the latency of each
-//! write (Ongaro's dissertation, §10.2.1). openraft 0.9 waits for the leader's disk first, so the log reports a
-//! leader's appends as complete at once.
-//!
-//! To keep this safe, the effects of a commit are delayed. No entry is applied, and no follower learns that an entry is
-//! committed, until the entry is durable on the leader too. openraft may consider the entry committed earlier, but only
-//! in memory. A crash discards that state, because a restarted node must win a new election.
+//! A leader replicates entries while it writes them itself (Ongaro's dissertation, §10.2.1), so the other nodes may
+//! commit an entry before this node's disk has it. The entry is applied only once it is durable here too. Snapshots
+//! therefore never get ahead of the log, and a leader cannot outrun its own disk.
 
 use std::{collections::BTreeSet, io};
 
 use autoradio_machine::LogIndex;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
+
+/// The most appends that may wait for the disk. A leader keeps sending entries to a follower whose disk hangs.
+const PENDING_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default)]
 struct State {
@@ -28,7 +27,7 @@ impl State {
     }
 }
 
-/// A leader's appends that are not durable yet. Clones share the same state.
+/// The appends that are not durable yet. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnsyncedAppends(watch::Sender<State>);
 
@@ -41,12 +40,12 @@ impl UnsyncedAppends {
     }
 
     /// Records the result of the sync for the append that starts at `first`.
-    pub(crate) fn end(&self, first: LogIndex, result: io::Result<()>) {
+    pub(crate) fn end(&self, first: LogIndex, result: Result<(), &io::Error>) {
         match result {
             Ok(()) => self.0.send_modify(|state| {
                 state.firsts.remove(&first);
             }),
-            Err(error) => self.fail(&error),
+            Err(error) => self.fail(error),
         }
     }
 
@@ -56,8 +55,18 @@ impl UnsyncedAppends {
     }
 
     /// Returns an error if any sync has failed.
-    pub(crate) fn check(&self) -> io::Result<()> {
+    fn check(&self) -> io::Result<()> {
         self.0.with_value(|state| state.failed.clone()).map_or(Ok(()), |(kind, text)| Err(io::Error::new(kind, text)))
+    }
+
+    /// Waits until another append may begin.
+    ///
+    /// # Errors
+    /// The error of a failed sync.
+    pub(crate) async fn wait_for_room(&self) -> io::Result<()> {
+        // `self` holds the sender, so the channel cannot close.
+        let _ended = self.0.subscribe().until(|state| state.failed.is_some() || state.firsts.len() < PENDING_MAX).await;
+        self.check()
     }
 
     fn is_durable(&self, upto: LogIndex) -> bool {
@@ -105,11 +114,23 @@ mod tests {
         assert!(try_wait(&unsynced, 7).await.is_none());
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn appends_wait_while_too_many_are_pending() {
+        let unsynced = UnsyncedAppends::default();
+        for first in 0..PENDING_MAX as u64 {
+            unsynced.wait_for_room().await.unwrap();
+            unsynced.begin(first);
+        }
+        assert!(tokio::time::timeout(Duration::from_secs(60), unsynced.wait_for_room()).await.is_err());
+        unsynced.end(0, Ok(()));
+        unsynced.wait_for_room().await.unwrap();
+    }
+
     #[tokio::test]
     async fn failed_append_never_becomes_durable() {
         let unsynced = UnsyncedAppends::default();
         unsynced.begin(5);
-        unsynced.end(5, Err(io::Error::from(io::ErrorKind::StorageFull)));
+        unsynced.end(5, Err(&io::Error::from(io::ErrorKind::StorageFull)));
         let error = try_wait(&unsynced, 5).await.expect("the wait ends at once").expect_err("the sync failed");
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(unsynced.check().is_err());

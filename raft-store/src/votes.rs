@@ -14,7 +14,7 @@ pub(crate) type Ballot = (u64, NodeId);
 
 /// The term and candidate of a vote.
 pub(crate) fn ballot(vote: &Vote) -> Ballot {
-    (vote.leader_id.term, vote.leader_id.voted_for().unwrap_or_default())
+    (vote.leader_id.term, vote.leader_id.node_id)
 }
 
 /// The vote requests of this node's latest election. Clones share the same state.

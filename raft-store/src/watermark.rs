@@ -95,12 +95,10 @@ fn read(file: &File, offset: u64) -> Option<WatermarkRecord> {
 
 #[cfg(test)]
 mod tests {
-    use openraft::CommittedLeaderId;
-
     use super::*;
 
     fn id(index: u64) -> LogId {
-        LogId::new(CommittedLeaderId::new(1, 1), index)
+        crate::types::log_id(1, 1, index)
     }
 
     #[test]

@@ -94,7 +94,7 @@ pub fn sync_failure_reaches_waiters() {
             spawn(async move { unsynced.wait_durable(upto).await })
         })
         .collect();
-    let disk = thread::spawn(move || unsynced.end(1, Err(io::Error::other("no space"))));
+    let disk = thread::spawn(move || unsynced.end(1, Err(&io::Error::other("no space"))));
     for waits in waiting {
         assert!(block_on(waits).expect("no panic").is_err());
     }

@@ -8,7 +8,6 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use openraft::Raft;
 use tokio_util::sync::CancellationToken;
 
 use super::Consensus;
@@ -23,15 +22,18 @@ use crate::{
     handover::TransferFlag,
     identity,
     log::LogStore,
+    metrics::MetricsWatch,
     network::Network,
     open::{self, NodeFolder},
     proposals::ProposalBatcher,
     quarantine,
     quorum::Quorum,
-    read_index::{read_round, stopped, with_timeout, write_round},
+    read_index::{Rounds, stopped, with_timeout},
     snapshot::Snapshots,
     snapshot_fetch::{self, OutgoingSnapshot},
+    snapshot_transfer::IncomingSnapshot,
     state::StateMachine,
+    types::Raft,
     version_too_old::VersionGuard,
     votes::Votes,
 };
@@ -149,7 +151,6 @@ impl Consensus {
             transport: transport.clone(),
             transfer_flag: transfer_flag.clone(),
             full_peers: full_peers.clone(),
-            unsynced: log.unsynced(),
             disk_waits: disk_waits.clone(),
             quorum: quorum.clone(),
             votes: votes.clone(),
@@ -160,14 +161,12 @@ impl Consensus {
             // The whole log was validated earlier, so this is a disk failure and not corruption.
             .map_err(|e| startup_error(&options.dir, &e))?;
         let open::StatusChannels { status, leader } =
-            open::publish_status(raft.metrics(), applied.clone(), quorum.clone(), critical_tasks.clone());
-        let (reads, writes) = (raft.clone(), raft.clone());
-        let barrier =
-            ReadBarrier::start(critical_tasks.register("the read index task"), move || read_round(reads.clone()));
+            open::publish_status(MetricsWatch::of(&raft), applied.clone(), quorum.clone(), critical_tasks.clone());
+        let (reads, writes) = (Rounds::new(&raft, &quorum), Rounds::new(&raft, &quorum));
+        let barrier = ReadBarrier::start(critical_tasks.register("the read index task"), move || reads.clone().read());
         let writing = critical_tasks.register("the proposal batching task");
-        let proposals = ProposalBatcher::start(writing, move |commands| {
-            write_round(writes.clone(), last_proposal.clone(), commands)
-        });
+        let proposals =
+            ProposalBatcher::start(writing, move |commands| writes.clone().write(last_proposal.clone(), commands));
         let flusher = Arc::new(Mutex::new(flusher));
         let consensus = Self {
             raft,
@@ -184,10 +183,11 @@ impl Consensus {
             log_end,
             applied,
             noticed_commit_index: Arc::default(),
-            received_bytes: Arc::default(),
+
             status,
             leader,
             snapshots,
+            incoming_snapshot: IncomingSnapshot::default(),
             outgoing_snapshot: OutgoingSnapshot::default(),
             space,
             full_peers,

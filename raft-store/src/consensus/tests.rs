@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use autoradio_machine::{Event, LogIndex, Machine};
-use openraft::testing::{StoreBuilder, Suite};
+use openraft::{
+    StorageError,
+    testing::log::{StoreBuilder, Suite},
+};
 
 use super::*;
-use crate::{Identity, Observer, Options, log::LogStore, open, state::StateMachine, types::StorageError};
+use crate::{Identity, Observer, Options, log::LogStore, open, state::StateMachine, types::TypeConfig};
 
 struct NoopObserver;
 
@@ -18,7 +21,7 @@ impl Observer for NoopObserver {
 struct Builder;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Builder {
-    async fn build(&self) -> Result<(tempfile::TempDir, LogStore, StateMachine), StorageError> {
+    async fn build(&self) -> Result<(tempfile::TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let options = Options::new(folder.path().join("node"));
         let identity = Identity { cluster_id: 1, node_id: 1 };
@@ -32,7 +35,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Bui
     }
 }
 
-#[test]
-fn openrafts_suite_passes() {
-    Suite::test_all(Builder).expect("the suite passes");
+#[tokio::test]
+async fn openrafts_suite_passes() {
+    Suite::test_all(Builder).await.expect("the suite passes");
 }

@@ -123,11 +123,9 @@ fn commands(entry: &Entry) -> &[Bytes] {
 mod tests {
     use std::sync::Arc;
 
-    use autoradio_machine::Rules;
-    use openraft::CommittedLeaderId;
-
     use super::*;
     use crate::{journal_over_sled::SledDisk, types::Payload};
+    use autoradio_machine::Rules;
 
     const WRITE: Command = Command::Compact { revision: 1 };
     const LATER: Command = Command::MemberLevel { id: 1, level: Level::SECOND };
@@ -135,7 +133,7 @@ mod tests {
     struct Folder(Arc<SledDisk>, #[expect(dead_code, reason = "removed when dropped")] tempfile::TempDir);
 
     fn entry(term: u64, index: u64, command: &Command) -> Entry {
-        let log_id = LogId::new(CommittedLeaderId::new(term, 1), index);
+        let log_id = crate::types::log_id(term, 1, index);
         Entry { log_id, payload: EntryPayload::Normal(Payload(vec![command.encode().into()])) }
     }
 

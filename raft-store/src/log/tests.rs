@@ -1,6 +1,6 @@
 use std::{pin::pin, time::Duration};
 
-use openraft::{CommittedLeaderId, storage::RaftLogStorageExt};
+use openraft::storage::RaftLogStorageExt;
 
 use super::*;
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 };
 
 fn entry(index: u64, bytes: usize) -> Entry {
-    let log_id = LogId::new(CommittedLeaderId::new(1, 1), index);
+    let log_id = crate::types::log_id(1, 1, index);
     Entry { log_id, payload: EntryPayload::Normal(Payload(vec![vec![0; bytes].into()])) }
 }
 
@@ -48,7 +48,8 @@ async fn leadership_is_not_resumed_after_restart() {
     let folder = tempfile::tempdir().unwrap();
     let mut log = open(&folder);
     log.save_vote(&Vote::new_committed(5, 1)).await.unwrap();
-    assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(5, 1)));
+    let mut restarted = LogStore::new(log.disk.clone(), None, 1);
+    assert_eq!(restarted.read_vote().await.unwrap(), Some(Vote::new(5, 1)));
 }
 
 /// Writing the vote again when it is committed would delay the leader's first entry, on the leader and on each
@@ -62,7 +63,7 @@ async fn committing_a_vote_needs_no_second_sync() {
     log.save_vote(&Vote::new(5, 1)).await.unwrap();
     slow.hold();
     log.save_vote(&Vote::new_committed(5, 1)).await.unwrap();
-    assert!(log.is_leader.load(Ordering::Acquire));
+    assert!(log.is_leader());
     let other = Vote::new(5, 2);
     {
         let mut saving = pin!(log.save_vote(&other));
@@ -157,29 +158,24 @@ impl Disk for GatedDisk {
 }
 
 #[tokio::test]
-async fn follower_append_waits_for_sync_but_leader_append_does_not() {
+async fn append_completes_and_counts_as_durable_only_after_the_sync() {
     let folder = tempfile::tempdir().unwrap();
     let disk = SledDisk::open(&folder.path().join("log"), true).unwrap().0;
     let slow = Arc::new(GatedDisk { disk, held: Mutex::default() });
     let mut log = LogStore::new(slow.clone(), None, 1);
-    let soon = Duration::from_millis(20);
-
-    log.save_vote(&Vote::new_committed(1, 2)).await.unwrap();
-    slow.hold();
-    {
-        let mut append = pin!(log.blocking_append([entry(1, 1)]));
-        assert!(tokio::time::timeout(soon, append.as_mut()).await.is_err(), "a follower waits for the sync");
+    let (unsynced, soon) = (log.unsynced(), Duration::from_millis(20));
+    // First as a follower, and then as the leader.
+    for (index, leader) in [(1, 2), (2, 1)] {
+        log.save_vote(&Vote::new_committed(index, leader)).await.unwrap();
+        slow.hold();
+        let mut append = pin!(log.blocking_append([entry(index, 1)]));
+        assert!(tokio::time::timeout(soon, append.as_mut()).await.is_err());
+        unsynced.wait_durable(index - 1).await.unwrap();
+        assert!(tokio::time::timeout(soon, unsynced.wait_durable(index)).await.is_err());
         slow.release();
         append.await.unwrap();
+        unsynced.wait_durable(index).await.unwrap();
     }
-
-    log.save_vote(&Vote::new_committed(2, 1)).await.unwrap();
-    slow.hold();
-    log.blocking_append([entry(2, 1), entry(3, 1)]).await.unwrap();
-    log.unsynced().wait_durable(1).await.unwrap();
-    assert!(tokio::time::timeout(soon, log.unsynced().wait_durable(2)).await.is_err());
-    slow.release();
-    log.unsynced().wait_durable(3).await.unwrap();
 }
 
 /// If only appends were tracked, a leader whose disk stalled during a purge would keep sending heartbeats but apply
@@ -201,7 +197,7 @@ async fn votes_purges_and_truncations_count_as_disk_waits() {
             let mut cut = pin!(async {
                 match what {
                     "a purge" => log.purge(entry(1, 0).log_id).await,
-                    "a truncation" => log.truncate(entry(3, 0).log_id).await,
+                    "a truncation" => log.truncate_after(Some(entry(2, 0).log_id)).await,
                     _ => log.save_vote(&Vote::new(2, 2)).await,
                 }
             });

@@ -1,0 +1,33 @@
+//! Access to openraft's metrics without holding the channel's guard, like `autoradio_runtime::watched`.
+
+use openraft::{async_runtime::WatchReceiver, type_config::alias::WatchReceiverOf};
+
+use crate::{
+    ConsensusError,
+    read_index::stopped,
+    types::{Metrics, Raft, TypeConfig},
+};
+
+/// A subscription to openraft's metrics.
+pub(crate) struct MetricsWatch(WatchReceiverOf<TypeConfig, Metrics>);
+
+impl MetricsWatch {
+    pub(crate) fn of(raft: &Raft) -> Self {
+        Self(raft.metrics())
+    }
+
+    /// Calls `f` with the metrics. `f` must be quick and must not use any channel or lock.
+    pub(crate) fn with_value<R>(&self, f: impl FnOnce(&Metrics) -> R) -> R {
+        f(&self.0.borrow_watched())
+    }
+
+    /// Returns the metrics and marks them as seen, so that `changed` waits for the next ones.
+    pub(crate) fn latest(&mut self) -> Metrics {
+        self.0.borrow_and_update().clone()
+    }
+
+    /// Waits for new metrics. Fails if openraft's task has ended.
+    pub(crate) async fn changed(&mut self) -> Result<(), ConsensusError> {
+        self.0.changed().await.map_err(stopped)
+    }
+}
