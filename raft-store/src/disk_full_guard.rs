@@ -21,6 +21,7 @@ use crate::{
     Consensus, ConsensusError, DiskSpace, RaftStatus, Role,
     messages::{self, AppendRequest, AppendResponse, Response},
     read_index::{decode_payload, stopped},
+    types::Vote,
     votes::ballot,
 };
 
@@ -110,9 +111,13 @@ impl Consensus {
         let grants_lease = self.quorum.accept_leader(leader);
         let mut reply = AppendResponse::from(self.raft.append_entries(request).await.map_err(stopped)?);
         if !grants_lease && !matches!(reply, AppendResponse::HigherVote(_)) {
-            // Respond with an error, because this node is about to vote for a newer leader. The sender must not count
-            // the response towards its leader lease.
-            return Err(ConsensusError::NotLeader { leader: None });
+            // The sender must not count the response towards its leader lease, because this node is about to vote for
+            // a newer leader. Name that leader if it is known, even though openraft has not accepted it.
+            let (term, node) = self.quorum.highest_ballot();
+            if (term, node) <= leader {
+                return Err(ConsensusError::NotLeader { leader: None });
+            }
+            reply = AppendResponse::HigherVote(Vote::new(term, node));
         }
         if refused && reply == AppendResponse::Success {
             reply = AppendResponse::PartialSuccess(before);

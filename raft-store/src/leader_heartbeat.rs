@@ -149,7 +149,7 @@ impl Consensus {
         let (term, mut voters) = self.votes.granted();
         voters.insert(status.node_id);
         let mine = (term, status.node_id);
-        let is_candidate = self.quorum.is_highest_ballot(mine) && ballot(&self.last_vote()) == mine;
+        let is_candidate = self.quorum.highest_ballot() == mine && ballot(&self.last_vote()) == mine;
         (is_candidate && status.is_majority(&voters)).then_some(term)
     }
 

@@ -262,9 +262,9 @@ impl Quorum {
         state.is_promised(candidate, now, self.promise_duration(&state))
     }
 
-    /// Whether `ballot` is the highest that this node has voted for or seen.
-    pub(crate) fn is_highest_ballot(&self, ballot: Ballot) -> bool {
-        self.state().highest_ballot == ballot
+    /// The highest ballot that this node has voted for or seen.
+    pub(crate) fn highest_ballot(&self) -> Ballot {
+        self.state().highest_ballot
     }
 
     /// The time since the last message from a leader.

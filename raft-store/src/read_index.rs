@@ -1,6 +1,6 @@
 //! Runs one batched read or write round in openraft, with a timeout, and converts openraft's errors.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use autoradio_machine::LogIndex;
 use bytes::Bytes;
@@ -17,10 +17,10 @@ use crate::{
     last_proposal::LastProposal,
     messages,
     metrics::MetricsWatch,
-    network::RESPONSE_TIMEOUT,
+    network::{BACKOFF, RESPONSE_TIMEOUT},
     proposals::LogPosition,
     quorum::Quorum,
-    timeouts::{RPC_ROUND_TRIPS, Timeouts},
+    timeouts::{RPC_ROUND_TRIPS, STEP_ROUND_TRIPS, Timeouts},
     types::{LogId, Outcome, Payload, Raft, Reply, TypeConfig},
 };
 
@@ -85,24 +85,38 @@ impl Rounds {
         Ok((LogPosition { index, term: leader_id.term }, outcomes))
     }
 
-    /// Runs `write`. openraft refuses it on a leader that no majority has responded to lately, and does not know of the
-    /// responses to our heartbeats. After such a refusal, this confirms the leadership and runs `write` again.
+    /// Runs `write`. If openraft refuses it because the leadership is new or unconfirmed, waits for that and runs it again.
     pub(crate) async fn write_when_confirmed<F: Future<Output = WriteResult>>(
         &self,
         write: impl Fn() -> F,
     ) -> Result<ClientWriteResponse<TypeConfig>, ConsensusError> {
-        match write().await {
-            Err(error) if needs_confirmation(&error) => {
-                self.confirm_leadership().await?.await_ready(&self.raft).await.map_err(stopped)?;
-                write().await.map_err(write_error)
-            }
-            written => written.map_err(write_error),
+        let mut written = write().await;
+        if written.as_ref().is_err_and(is_lease_expired) {
+            drop(self.confirm_leadership().await?);
+            written = write().await;
         }
+        if written.as_ref().is_err_and(is_first_entry_uncommitted) {
+            self.confirm_leadership().await?.await_ready(&self.raft).await.map_err(stopped)?;
+            written = write().await;
+        }
+        written.map_err(write_error)
     }
 
     async fn confirm_leadership(&self) -> Result<Linearizer<TypeConfig>, ConsensusError> {
-        let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(self.confirmation_timeout());
-        self.raft.get_read_linearizer(option).await.map_err(|error| match error {
+        let voters: Vec<_> = MetricsWatch::of(&self.raft).with_value(|it| it.membership_config.voter_ids().collect());
+        let round_trip = voters.into_iter().map(|voter| self.timeouts.round_trip(voter)).max().unwrap_or_default();
+        // openraft sends a node one empty append at a time, so an earlier one may have to time out first.
+        let limit = (RESPONSE_TIMEOUT + round_trip * RPC_ROUND_TRIPS) * 2;
+        let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(limit);
+        let mut confirmation = pin!(self.raft.get_read_linearizer(option));
+        let confirmed = loop {
+            match tokio::time::timeout(BACKOFF + round_trip * STEP_ROUND_TRIPS, &mut confirmation).await {
+                Ok(confirmed) => break confirmed,
+                // openraft neither reports nor repeats an empty append that failed.
+                Err(_) => self.raft.trigger().heartbeat().await.map_err(stopped)?,
+            }
+        };
+        confirmed.map_err(|error| match error {
             RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
                 ConsensusError::NotLeader { leader: forward.leader_id }
             }
@@ -110,22 +124,19 @@ impl Rounds {
             RaftError::Fatal(fatal) => stopped(fatal),
         })
     }
-
-    /// The time for two requests to the most distant voter. openraft sends a node one empty append at a time, so an
-    /// earlier one may have to time out first.
-    fn confirmation_timeout(&self) -> Duration {
-        let voters: Vec<_> = MetricsWatch::of(&self.raft).with_value(|it| it.membership_config.voter_ids().collect());
-        let timeouts = voters.into_iter().map(|voter| self.timeouts.for_node(voter, RESPONSE_TIMEOUT, RPC_ROUND_TRIPS));
-        timeouts.max().unwrap_or(RESPONSE_TIMEOUT) * 2
-    }
 }
 
-fn needs_confirmation(error: &WriteError) -> bool {
-    match error.api_error() {
-        Some(ClientWriteError::ForwardToLeader(forward)) => forward.reason == ForwardReason::LeaseExpired,
-        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_))) => true,
-        _ => false,
-    }
+/// Whether no majority has responded to openraft lately. It does not see the responses to our heartbeats.
+fn is_lease_expired(error: &WriteError) -> bool {
+    matches!(error.api_error(), Some(ClientWriteError::ForwardToLeader(forward)) if forward.reason == ForwardReason::LeaseExpired)
+}
+
+/// Whether a change of members must wait until the new leader has committed an entry.
+fn is_first_entry_uncommitted(error: &WriteError) -> bool {
+    matches!(
+        error.api_error(),
+        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_)))
+    )
 }
 
 /// Decodes an RPC payload from another node.

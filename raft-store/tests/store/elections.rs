@@ -213,6 +213,53 @@ async fn voter_with_longer_log_campaigns_at_once() {
     cluster.wait_value(2, "a", "3").await;
 }
 
+/// The old leader is then no voter in its own log, but the other node needs its vote and has the shorter log.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_that_restarts_during_its_own_removal_completes_it() {
+    let mut cluster = Cluster::of(2).await;
+    cluster.put("a", "1").await;
+    let leader = cluster.leader().await;
+    let other = leader % 2 + 1;
+    cluster.isolate(other);
+    assert!(cluster.node(leader).set_voters(vec![other], SHORT_TIMEOUT).await.is_err());
+    assert_eq!(cluster.node(leader).status().voters, [other]);
+    cluster.stop(leader).await;
+    cluster.start(leader).await.unwrap();
+    cluster.heal();
+    eventually("the remaining voter to lead", || async { cluster.node(other).leads().then_some(()) }).await;
+    cluster.node(other).propose(&put("a", "2"), TIMEOUT).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn read_succeeds_although_its_first_request_is_lost() {
+    let cluster = Cluster::of(2).await;
+    let written = cluster.put("a", "1").await;
+    cluster.wait_value_on_all("a", "1").await;
+    let leader = cluster.node(cluster.leader().await);
+    cluster.drop_rpcs(RpcKind::Append);
+    let mut read = std::pin::pin!(leader.read_index(TIMEOUT));
+    assert!(tokio::time::timeout(Duration::from_millis(50), read.as_mut()).await.is_err());
+    cluster.heal();
+    assert!(read.await.unwrap() >= written.index);
+}
+
+/// Otherwise the follower would reject every append, and the leader would never learn why.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn follower_reports_a_later_ballot_that_it_knows_only_from_a_heartbeat() {
+    let cluster = Cluster::of(3).await;
+    cluster.put("a", "1").await;
+    let leader = cluster.leader().await;
+    let (follower, term) = (cluster.node(leader % 3 + 1), cluster.node(leader).status().term);
+    let heartbeat = postcard::to_vec(&(1u8, 9u64, term + 5, 0u64)).unwrap();
+    follower.handle(RpcKind::Heartbeat, heartbeat.into()).await.unwrap();
+    cluster.put("a", "2").await;
+    eventually("the leader to learn of the later term", || async {
+        (cluster.node(leader).status().term >= term + 5).then_some(())
+    })
+    .await;
+    cluster.put("a", "3").await;
+}
+
 /// An append that timed out after one heartbeat interval would be resent forever, and block all later entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_value_on_slow_link_causes_no_election() {
