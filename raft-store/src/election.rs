@@ -26,10 +26,10 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind,
     clock::Moment,
     messages::{self, Response, VoteRequest, VoteResponse},
+    metrics::MetricsWatch,
     quorum::Quorum,
     read_index::{decode_payload, stopped},
     timeouts::STEP_ROUND_TRIPS,
-    metrics::MetricsWatch,
     types::{LogId, Membership},
     votes::ballot,
 };

@@ -1,7 +1,6 @@
 //! Builds a [`Document`] with roxmltree.
 //!
-//! Icecast reads its file with libxml2. This module rewrites the valid XML that roxmltree would reject, and rejects the
-//! declarations that roxmltree would read differently.
+//! Icecast reads its file with libxml2. This module rejects the declarations that roxmltree would read differently.
 
 use std::ops::Range;
 
@@ -14,38 +13,13 @@ use super::tree::{Attribute, Document, Node};
 const NODES_MAX: u32 = 1_500_000;
 /// The nesting depth of entities that roxmltree allows. It treats deeper nesting as a reference loop.
 pub(super) const ENTITY_DEPTH_MAX: usize = 10;
-/// Replaces `&lt;` during parsing. It is a noncharacter, which Unicode reserves for internal use.
-const LESS_THAN_PLACEHOLDER: &str = "\u{10ffff}";
 
 /// Parses `text`. The caller must have bounded the size to which its entities expand.
 pub(super) fn parse(text: &str) -> Result<Document, String> {
-    let text = rewrite_for_roxmltree(text);
     let options = ParsingOptions { allow_dtd: true, nodes_limit: NODES_MAX, ..ParsingOptions::default() };
-    let xml = roxmltree::Document::parse_with_options(&text, options).map_err(|error| describe(&error, &text))?;
+    let xml = roxmltree::Document::parse_with_options(text, options).map_err(|error| describe(&error, text))?;
     check_declarations(&xml)?;
     Ok(copy_elements(&xml))
-}
-
-/// Rewrites two valid forms that roxmltree 0.21 rejects. Line numbers do not change.
-fn rewrite_for_roxmltree(text: &str) -> String {
-    // roxmltree rejects `&lt;` in an entity that an attribute refers to.
-    let mut text = if text.contains("<!ENTITY") { replace_less_than(text) } else { text.to_owned() };
-    // roxmltree requires a space after `<?xml`.
-    if text.starts_with("<?xml\n") || text.starts_with("<?xml\t") {
-        text.insert("<?xml".len(), ' ');
-    }
-    text
-}
-
-/// Replaces each `&lt;` with the placeholder, except in CDATA sections, where it is plain text.
-fn replace_less_than(text: &str) -> String {
-    let mut replaced = String::with_capacity(text.len());
-    for part in text.split_inclusive("]]>") {
-        let (markup, cdata) = part.split_at(part.find("<![CDATA[").unwrap_or(part.len()));
-        replaced += &markup.replace("&lt;", LESS_THAN_PLACEHOLDER);
-        replaced += cdata;
-    }
-    replaced
 }
 
 fn describe(error: &Error, text: &str) -> String {
@@ -69,8 +43,8 @@ fn check_declarations(xml: &roxmltree::Document<'_>) -> Result<(), String> {
         if let Some(at) = text.find("<!ATTLIST") {
             return reject(range.start + at, "<!ATTLIST> is not supported; write the attributes in their elements");
         }
-        // XML resolves character references when an entity is declared, so `<` and `&` become markup. roxmltree keeps
-        // them as text.
+        // XML resolves character references when an entity is declared, so `<` and `&` become markup. roxmltree does
+        // not do that in every case.
         if let Some((at, _)) = text.match_indices("&#").find(|(at, _)| is_markup_reference(&text[*at..])) {
             return reject(range.start + at, "an entity must not write < or & as a number; use &lt; or &amp;");
         }
@@ -101,7 +75,6 @@ fn is_markup_reference(text: &str) -> bool {
 }
 
 fn copy_elements(xml: &roxmltree::Document<'_>) -> Document {
-    let restore = |text: &str| text.replace(LESS_THAN_PLACEHOLDER, "<");
     let elements: Vec<_> = xml.root_element().descendants().filter(roxmltree::Node::is_element).collect();
     // roxmltree numbers its nodes in document order.
     let index_of = |id: usize| elements.partition_point(|element| element.id().get_usize() < id);
@@ -109,14 +82,14 @@ fn copy_elements(xml: &roxmltree::Document<'_>) -> Document {
     for element in &elements {
         let attributes = element.attributes().map(|attribute| Attribute {
             name: attribute.name().into(),
-            value: restore(attribute.value()),
+            value: attribute.value().into(),
             ..Attribute::default()
         });
         let texts = element.children().filter(roxmltree::Node::is_text).filter_map(|child| child.text());
         nodes.push(Node {
             name: element.tag_name().name().into(),
             attributes: attributes.collect(),
-            text: texts.map(restore).collect(),
+            text: texts.collect(),
             parent: element.parent_element().map(|parent| index_of(parent.id().get_usize())),
             end: index_of(element.id().get_usize() + element.descendants().len()),
             source_bytes: element.range().len(),
