@@ -258,6 +258,8 @@ pub fn test_options() -> anyhow::Result<Options> {
     if let Ok(slot) = env::var("NEXTEST_TEST_GLOBAL_SLOT") {
         pin_to_cpu(slot.parse()?)?;
     }
-    let defaults = Options::new(env::current_exe()?.ancestors().nth(2).context("the test is not in a build's folder")?);
+    let test = env::current_exe()?;
+    let build = test.ancestors().find(|folder| folder.join("examples").is_dir());
+    let defaults = Options::new(build.context("the test is not in a build's folder")?);
     Ok(Options { log_level: env::var("SCENARIO_LOG").unwrap_or(defaults.log_level), ..defaults })
 }
