@@ -14,7 +14,6 @@ use autoradio_cluster::{
 use autoradio_etcd::server::{Listener, Port};
 use autoradio_placement::host::url_host;
 use autoradio_runtime::backoff::Backoff;
-use rcgen::KeyPair;
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer},
@@ -143,7 +142,7 @@ async fn obtain_certificate(raft: &RaftHandle, hosts: &[String]) -> Result<NewCe
         what: "generating the client port's key",
         reason: error.to_string(),
     };
-    let (key, keyring) = (KeyPair::generate().map_err(failed)?, raft.peers().keyring());
+    let (key, keyring) = (autoradio_cluster::trust::generate_key().map_err(failed)?, raft.peers().keyring());
     let (issued, ca) = match keyring.authority() {
         Some(authority) => {
             let now_s = keyring.time().now_ms() / 1_000;

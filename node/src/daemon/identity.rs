@@ -123,7 +123,7 @@ pub(super) fn alone(config: &Config) -> Result<Bootstrap, StartError> {
 fn new_key() -> Result<KeyPair, TrustError> {
     let failed =
         |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
-    KeyPair::generate().map_err(failed)
+    autoradio_cluster::trust::generate_key().map_err(failed)
 }
 
 fn own_url(config: &Config) -> String {

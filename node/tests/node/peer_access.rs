@@ -72,7 +72,7 @@ async fn join_request_cannot_be_replayed() {
     let dir = tempfile::tempdir().unwrap();
     let (config, node, token) = first(dir.path()).await;
     let cluster_id = node.context().raft.cluster_id();
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = autoradio_cluster::trust::generate_key().unwrap();
     let (mine, exporter) = connect(&config, &token).await;
     let captured = request(cluster_id, &token, &key, &exporter);
     // Replay the request on another connection, before and after the original succeeds.
@@ -90,7 +90,7 @@ async fn join_request_cannot_be_replayed() {
     assert_eq!(theirs.join(captured.clone()).await.unwrap_err().code(), Code::PermissionDenied);
     // Reuse the spent token in requests that are correctly signed for their own connection. The first request has a new
     // key, and the second has the public key of the node that joined.
-    let thief = rcgen::KeyPair::generate().unwrap();
+    let thief = autoradio_cluster::trust::generate_key().unwrap();
     let again = theirs.join(request(cluster_id, &token, &thief, &other)).await.unwrap_err();
     assert!(again.message().contains("was used"), "{again}");
     let (last, exporter) = connect(&config, &token).await;
@@ -139,7 +139,7 @@ async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
     let (cluster_id, node_id) = (context.raft.cluster_id(), context.raft.node_id());
     // The member has joined and has a certificate, but has not started and is not a voter.
     let (channel, exporter) = connect(&config, &token).await;
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = autoradio_cluster::trust::generate_key().unwrap();
     let reply = JoinClient::new(channel).join(request(cluster_id, &token, &key, &exporter)).await.unwrap().into_inner();
     let given = reply.certificate.expect("it has a certificate");
     let der = |bytes: &[u8]| rustls_pki_types::CertificateDer::from(bytes.to_vec());
@@ -201,7 +201,7 @@ async fn unauthenticated_connections_do_not_block_members() {
     strangers.extend(shaking.join_all().await);
     assert!(strangers.iter().filter(|stranger| stranger.is_ok()).count() > CONNECTIONS_MAX / 2);
     let (channel, exporter) = connect(&config, &token).await;
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = autoradio_cluster::trust::generate_key().unwrap();
     let request = request(node.context().raft.cluster_id(), &token, &key, &exporter);
     let joined = tokio::time::timeout(crate::support::TIMEOUT, JoinClient::new(channel).join(request)).await;
     assert!(joined.expect("it is answered in time").unwrap().into_inner().certificate.is_some());

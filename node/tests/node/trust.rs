@@ -63,7 +63,7 @@ pub(crate) async fn two_voters(dir: &Path) -> (Config, Node, Config, Node) {
 
 /// The credentials that `authority` would issue to a node at the time `now_s`.
 pub(crate) fn issue(authority: &Authority, name: PeerName, now_s: u64) -> Credentials {
-    let key = rcgen::KeyPair::generate().expect("keys can be made");
+    let key = autoradio_cluster::trust::generate_key().expect("keys can be made");
     let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).expect("it is issued");
     Credentials::new(&key, issued, authority.certificate().clone()).expect("they fit")
 }
@@ -186,8 +186,9 @@ async fn peer_calls_need_the_right_certificate() {
     // The CA issues no certificate for a node of another cluster.
     assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFETIME).is_err());
     // An expired certificate is not valid.
-    let old =
-        own.issue(name(7), rcgen::KeyPair::generate().unwrap().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
+    let old = own
+        .issue(name(7), autoradio_cluster::trust::generate_key().unwrap().public_key_raw(), 0, Duration::from_secs(1))
+        .unwrap();
     assert!(!old.validity.contains_time(now_ms() / 1_000));
 
     // A client without TLS connects to the TLS port.

@@ -60,7 +60,7 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let key = KeyPair::generate().expect("keys can be made");
+        let key = autoradio_cluster::trust::generate_key().expect("keys can be made");
         Self { issuer: CertifiedIssuer::self_signed(params, key).expect("a CA can be made") }
     }
 
@@ -73,7 +73,7 @@ impl Authority {
         let mut params = CertificateParams::new(vec!["127.0.0.1".into()]).expect("it is an address");
         params.distinguished_name.push(DnType::CommonName, name);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate().expect("keys can be made");
+        let key = autoradio_cluster::trust::generate_key().expect("keys can be made");
         let cert = params.signed_by(&key, &self.issuer).expect("certificates can be made");
         Pair { cert: cert.pem(), key: key.serialize_pem() }
     }

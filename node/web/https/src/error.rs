@@ -23,7 +23,7 @@ pub(crate) enum Error {
     Unreadable,
     #[error("ACME request failed: {0}")]
     Acme(Box<instant_acme::Error>),
-    #[error("the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53  open?")]
+    #[error("the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53 open?")]
     ValidationFailed(String),
     #[error("the CA could not validate the names or addresses ({0}); is port 80 open on every node?")]
     HttpValidationFailed(String),

@@ -2,7 +2,6 @@
 
 use autoradio_machine::{Command, TrustCommand};
 use futures_util::future::BoxFuture;
-use rcgen::KeyPair;
 use tonic::Status;
 
 use super::{certificates::time_s, join::unavailable};
@@ -31,7 +30,7 @@ pub fn begin_tls<'a>(raft: &'a RaftHandle, requester: &'a Requester) -> BoxFutur
                 let now_s = time_s(raft).await?;
                 let authority = Authority::create(raft.cluster_id()).map_err(failed)?;
                 let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
-                let key = KeyPair::generate().map_err(|error| Status::internal(error.to_string()))?;
+                let key = crate::trust::generate_key().map_err(|error| Status::internal(error.to_string()))?;
                 let issued =
                     authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).map_err(failed)?;
                 let ca = authority.certificate().clone();

@@ -5,7 +5,6 @@ use std::{fmt, time::Duration};
 use autoradio_machine::{Command, NodeId, TlsChange, TrustCommand, hex_id};
 use autoradio_runtime::{aligned, backoff::Backoff};
 use futures_util::future::BoxFuture;
-use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 
@@ -185,7 +184,7 @@ async fn renew(raft: &RaftHandle, first: Option<NodeId>) -> Result<(), StepError
     let wanted = wanted.map(CertificateDer::from).or_else(|| keyring.credentials().map(|now| now.ca().clone()));
     let failed =
         |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
-    let key = KeyPair::generate().map_err(failed)?;
+    let key = crate::trust::generate_key().map_err(failed)?;
     let public_key = key.public_key_raw();
     let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
     let now_s = keyring.time().agreed_s().await?;

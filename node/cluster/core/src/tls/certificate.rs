@@ -33,7 +33,7 @@ pub fn certificate_info(certificate: &CertificateDer<'_>) -> Option<CertificateI
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair};
+    use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose};
 
     use super::*;
 
@@ -42,7 +42,7 @@ mod tests {
         let mut params = CertificateParams::new(vec!["host1".into()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, "root");
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        let own = KeyPair::generate().unwrap();
+        let own = crate::trust::generate_key().unwrap();
         let found = certificate_info(params.self_signed(&own).unwrap().der()).unwrap();
         assert_eq!((found.common_name.as_str(), found.for_servers), ("root", false));
         assert!(found.not_before_s < found.not_after_s);

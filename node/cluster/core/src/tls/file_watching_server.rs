@@ -120,12 +120,12 @@ fn warn_about(info: &CertificateInfo, files: &TlsFiles) {
 mod tests {
     use std::path::Path;
 
-    use rcgen::{CertificateParams, KeyPair};
+    use rcgen::CertificateParams;
 
     use super::*;
 
     fn pair() -> (String, String) {
-        let key = KeyPair::generate().expect("key generation works");
+        let key = crate::trust::generate_key().expect("key generation works");
         let params = CertificateParams::new(vec!["host1".into()]).expect("the host name is valid");
         (params.self_signed(&key).expect("signing works").pem(), key.serialize_pem())
     }

@@ -59,7 +59,7 @@ impl Authority {
     /// # Errors
     /// Fails if generating the key or signing fails.
     pub fn create(cluster_id: ClusterId) -> Result<Self, TrustError> {
-        let key = KeyPair::generate().map_err(TrustError::crypto("generating the CA key"))?;
+        let key = super::generate_key().map_err(TrustError::crypto("generating the CA key"))?;
         let params = without_expiry(subject(cluster_id));
         let certificate = params.self_signed(&key).map_err(TrustError::crypto("creating the CA certificate"))?;
         Ok(Self { cluster_id, certificate: certificate.der().clone(), issuer: Issuer::new(params, key) })
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn certificate_names_its_node_and_key_must_match_the_ca() {
         let ca = Authority::create(0xc1).unwrap();
-        let node = KeyPair::generate().unwrap();
+        let node = crate::trust::generate_key().unwrap();
         let name = PeerName { cluster_id: 0xc1, node_id: 7 };
         let issued = ca.issue(name, node.public_key_raw(), NOW, CERTIFICATE_LIFETIME).unwrap();
         assert_eq!(PeerName::of(&issued.certificate), Some(name));

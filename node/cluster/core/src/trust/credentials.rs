@@ -112,7 +112,7 @@ mod tests {
     use crate::trust::{Authority, CERTIFICATE_LIFETIME};
 
     fn new_credentials(ca: &Authority, now_s: u64) -> Credentials {
-        let key = KeyPair::generate().unwrap();
+        let key = crate::trust::generate_key().unwrap();
         let name = PeerName { cluster_id: 0xc1, node_id: 7 };
         let issued = ca.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).unwrap();
         Credentials::new(&key, issued, ca.certificate().clone()).unwrap()
@@ -129,7 +129,7 @@ mod tests {
         let back = Credentials::load(&path).unwrap().unwrap();
         assert_eq!((back.name, back.validity), (credentials.name, credentials.validity));
         let issued = IssuedCertificate { certificate: credentials.certificate.clone(), validity: credentials.validity };
-        let other = KeyPair::generate().unwrap();
+        let other = crate::trust::generate_key().unwrap();
         assert!(Credentials::new(&other, issued, ca.certificate().clone()).is_err());
         std::fs::write(&path, "{}").unwrap();
         assert!(Credentials::load(&path).unwrap_err().to_string().contains("join again"));

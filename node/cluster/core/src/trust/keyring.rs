@@ -212,7 +212,7 @@ impl Keyring {
         {
             return Ok(key);
         }
-        let key = KeyPair::generate().map_err(TrustError::crypto("generating this node's key"))?;
+        let key = super::generate_key().map_err(TrustError::crypto("generating this node's key"))?;
         files::write(&path, &key.serialize_pem())?;
         Ok(key)
     }

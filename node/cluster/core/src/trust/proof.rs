@@ -148,12 +148,12 @@ mod tests {
 
     #[test]
     fn key_proof_needs_the_private_key() {
-        let key = KeyPair::generate().unwrap();
+        let key = crate::trust::generate_key().unwrap();
         let proof = KeyProof { cluster_id: 1, node_id: 2, public_key: key.public_key_raw() };
         let signature = sign_key(&key, &proof).unwrap();
         assert!(check_key(&proof, &signature));
         assert!(!check_key(&KeyProof { node_id: 3, ..proof }, &signature));
-        let other = KeyPair::generate().unwrap();
+        let other = crate::trust::generate_key().unwrap();
         assert!(!check_key(&KeyProof { public_key: other.public_key_raw(), ..proof }, &signature));
         assert!(!check_key(&KeyProof { public_key: b"", ..proof }, &signature));
     }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair};
+use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose};
 
 use super::{TrustError, ca::without_expiry, files};
 use crate::tls::CertificateBundle;
@@ -20,7 +20,7 @@ pub fn self_signed_certificate(path: &Path, node: &str) -> Result<CertificateBun
         Some(Err(error)) => tracing::warn!(%error, "replacing the self-signed certificate"),
         None => {}
     }
-    let key = KeyPair::generate().map_err(TrustError::crypto("generating a key for HTTPS"))?;
+    let key = super::generate_key().map_err(TrustError::crypto("generating a key for HTTPS"))?;
     let mut params = without_expiry(CertificateParams::default());
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, format!("autoradio node {node}"));

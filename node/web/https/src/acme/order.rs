@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use autoradio_cluster::trust::CertificateRequest;
 use autoradio_machine::{ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY};
 use autoradio_runtime::backoff::Backoff;
 use instant_acme::{
@@ -108,7 +109,8 @@ pub(super) async fn complete(
         });
     }
     status?;
-    let key_pem = insist!(order.finalize())?;
+    let CertificateRequest { request, key_pem } = CertificateRequest::new(subject.names())?;
+    insist!(order.finalize_csr(&request))?;
     let (mut tries, mut backoff) = (1..FETCH_ATTEMPTS, Backoff::new(FETCH_BACKOFF.0, FETCH_BACKOFF.1));
     let chain_pem = loop {
         match insist!(order.poll_certificate(&POLLING)) {

@@ -24,10 +24,18 @@ pub(super) enum Subject {
 }
 
 impl Subject {
+    /// The names or addresses, as text.
+    pub(super) fn names(&self) -> Vec<String> {
+        match self {
+            Self::Zone(domain) => vec![domain.clone(), format!("*.{domain}")],
+            Self::Names(names) => names.clone(),
+            Self::Addresses(addresses) => addresses.iter().map(IpAddr::to_string).collect(),
+        }
+    }
+
     pub(super) fn identifiers(&self) -> Vec<Identifier> {
         match self {
-            Self::Zone(domain) => [domain.clone(), format!("*.{domain}")].map(Identifier::Dns).into(),
-            Self::Names(names) => names.iter().cloned().map(Identifier::Dns).collect(),
+            Self::Zone(_) | Self::Names(_) => self.names().into_iter().map(Identifier::Dns).collect(),
             Self::Addresses(addresses) => addresses.iter().copied().map(Identifier::Ip).collect(),
         }
     }
