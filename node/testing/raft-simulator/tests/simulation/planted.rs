@@ -29,9 +29,8 @@ fn ack_before_sync_is_caught_on_disk() {
 #[test]
 fn ack_before_sync_is_caught_in_client_histories() {
     let planted = Planted { ack_before_sync: true, histories_only: true, ..Planted::default() };
-    // Start at a seed that is known to expose this bug. Only one seed in several dozen does, because a client must have
-    // seen the lost write, and a node that lacks the write must become leader.
-    caught_under(None, planted, "not linearizable", 96..=185);
+    // About one seed in ten shows the lost write to clients: a later write gets its revision, or an earlier one.
+    caught(planted, "revision", 120);
 }
 
 #[test]
