@@ -106,13 +106,22 @@ impl Deck {
     }
 
     /// The frame at which a player starts. `logged` is the end of the mount's log, and `due_ms` its time.
-    pub(crate) fn first_frame(&self, logged: Option<autoradio_media::Progress>, due_ms: u64) -> u64 {
+    /// `unanchored_at` is the position at which the player was opened, if the programme had no anchor then.
+    pub(crate) fn first_frame(
+        &self,
+        logged: Option<autoradio_media::Progress>,
+        due_ms: u64,
+        unanchored_at: Option<u64>,
+    ) -> u64 {
         let (position, is_loaded) = (self.progress.position, |frame: &u64| self.frame(*frame).is_some());
         let Some(programme) = self.programme() else { return position };
         let next = logged.filter(|logged| logged.sender == programme.id).map(|logged| logged.next);
-        let Some(due) = programme.frame_at(due_ms) else {
+        // The planner may set the anchor as soon as the mount is claimed. It then does not know how much audio the log
+        // still has, and following that anchor would cut as much from the first track.
+        let opened_at = unanchored_at.filter(|frame| programme.anchor_ms.is_some() && is_loaded(frame));
+        let Some(due) = programme.frame_at(due_ms).filter(|_| opened_at.is_none()) else {
             // The log may also end where the prepared audio does.
-            return next.filter(|next| is_loaded(next) || *next == programme.end()).unwrap_or(position);
+            return next.filter(|next| is_loaded(next) || *next == programme.end()).or(opened_at).unwrap_or(position);
         };
         if let Some(next) = self.resume_at(logged, due_ms).filter(is_loaded) {
             return next;

@@ -44,6 +44,8 @@ pub struct Player {
     position: u64,
     /// The position when the player was opened. It may start earlier, to make up for missed audio.
     opened_at: u64,
+    /// Whether the programme had an anchor when the player was opened.
+    was_anchored: bool,
     is_on_air: bool,
     /// Whether the mount's log ended with this programme when the player went on air.
     continues_log: bool,
@@ -101,6 +103,7 @@ impl Player {
             format,
             position,
             opened_at: position,
+            was_anchored: programme.anchor_ms.is_some(),
             is_on_air: false,
             continues_log: false,
             next_frame: None,
@@ -135,7 +138,7 @@ impl Player {
         self.position = self.deck.with(|deck| {
             deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
             deck.plays_reserve = logged.is_some_and(|logged| deck.reserve.seek(logged.sender, logged.next));
-            deck.progress.position = deck.first_frame(logged, due_ms);
+            deck.progress.position = deck.first_frame(logged, due_ms, (!self.was_anchored).then_some(self.opened_at));
             deck.progress.position
         });
     }

@@ -106,6 +106,18 @@ fn reserve_does_not_play_on_a_mount_without_tracks() {
 }
 
 #[test]
+fn track_starts_whole_if_the_anchor_is_set_between_the_claim_and_the_first_frame() {
+    let (mut station, deck) = deck(30_000);
+    let mut player = Player::open(deck.clone()).unwrap();
+    station.programme.anchor_ms = Some(1_000_000);
+    install(&station, &deck);
+    deck.with(|deck| deck.follow_clock(None, 1_000_300));
+    // The log has 2 s of the previous source's audio left.
+    player.go_on_air(None, 1_002_300);
+    assert_eq!(play(&mut player, 1).0[0], 0);
+}
+
+#[test]
 fn restart_continues_with_the_next_frame_even_if_the_anchor_is_stale() {
     let (mut station, deck) = deck(30_000);
     let (numbers, _, progress) = play(&mut on_air(&deck, None, 0), 10);
