@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use crate::{
     Consensus, ConsensusError, ProposalResult, RpcKind,
     messages::{self, AppendRequest},
-    read_index::stopped,
+    rounds::stopped,
     types::{Vote, log_id},
 };
 

@@ -29,7 +29,7 @@ use crate::{
     network::RPC_TIMEOUT_MAX,
     proposals::{LogPosition, ProposalBatcher},
     quorum::Quorum,
-    read_index::{stopped, with_timeout},
+    rounds::{stopped, with_timeout},
     shared::SharedMachine,
     snapshot::Snapshots,
     snapshot_fetch::OutgoingSnapshot,
@@ -287,6 +287,6 @@ impl Consensus {
     }
 }
 
-/// Runs openraft's storage tests, which needs the crate's private types.
+/// Runs openraft's storage tests, which need the crate's private types.
 #[cfg(test)]
 mod tests;

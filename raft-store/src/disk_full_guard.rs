@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::{
     Consensus, ConsensusError, DiskSpace, RaftStatus, Role,
     messages::{self, AppendRequest, AppendResponse, Response},
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     types::Vote,
     votes::ballot,
 };
@@ -73,7 +73,7 @@ fn refusal(status: &RaftStatus, own: DiskSpace, full: &BTreeSet<NodeId>) -> Opti
 /// Without that majority, a new leader could not commit its first entry and so could not serve reads, which the current
 /// leader still can.
 fn successor(status: &RaftStatus, full: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let with_space = status.voters.iter().copied().filter(|id| *id != status.node_id && !full.contains(id));
+    let with_space = status.other_voters().filter(|id| !full.contains(id));
     let majority = status.voters.len() / 2 + 1;
     if with_space.clone().count() < majority {
         return None;

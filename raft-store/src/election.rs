@@ -28,7 +28,7 @@ use crate::{
     messages::{self, Response, VoteRequest, VoteResponse},
     metrics::MetricsWatch,
     quorum::Quorum,
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     timeouts::STEP_ROUND_TRIPS,
     types::{LogId, Membership},
     votes::ballot,
@@ -264,7 +264,8 @@ impl Consensus {
     pub(crate) async fn wait_for_election(&self, before: u64) -> bool {
         let over = self.wait_for_status(|now| now.term > before && (now.role == Role::Leader || now.leader.is_some()));
         let (mut over, began) = (pin!(over), self.quorum.now());
-        let limit = ELECTION_STEP_TIMEOUT + self.quorum.timeouts.longest_round_trip(&self.status()) * STEP_ROUND_TRIPS;
+        let round_trip = self.quorum.timeouts.longest_round_trip(self.status().other_voters());
+        let limit = ELECTION_STEP_TIMEOUT + round_trip * STEP_ROUND_TRIPS;
         loop {
             if let Ok(ended) = timeout(limit, over.as_mut()).await {
                 return ended.is_ok();
@@ -306,8 +307,7 @@ impl Consensus {
 
     /// Runs a pre-vote and returns whether a majority granted it.
     async fn wins_pre_vote(&self, status: &RaftStatus) -> bool {
-        let mut answers =
-            self.request_pre_votes(status, status.voters.iter().copied().filter(|node| *node != status.node_id));
+        let mut answers = self.request_pre_votes(status, status.other_voters());
         let mut voting = BTreeSet::from([status.node_id]);
         while !status.is_majority(&voting) {
             match answers.next().await {

@@ -16,7 +16,7 @@ use autoradio_machine::{LogIndex, Machine};
 use autoradio_runtime::aligned;
 use tokio::time::{sleep, timeout};
 
-use crate::{Consensus, ConsensusError, Options, log::LogStore, read_index::stopped};
+use crate::{Consensus, ConsensusError, Options, log::LogStore, rounds::stopped};
 
 /// How often the task checks for work.
 const POLL_EVERY: Duration = Duration::from_millis(500);

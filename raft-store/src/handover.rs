@@ -21,7 +21,7 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind, TransportError,
     election::ELECTION_MAX,
     messages,
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     votes::Ballot,
 };
 
@@ -72,7 +72,7 @@ impl Consensus {
     ) -> BoxFuture<'_, Result<NodeId, ConsensusError>> {
         Box::pin(async move {
             let status = self.status();
-            let limit = limit + self.quorum.timeouts.longest_round_trip(&status) * HANDOVER_ROUND_TRIPS;
+            let limit = limit + self.quorum.timeouts.longest_round_trip(status.other_voters()) * HANDOVER_ROUND_TRIPS;
             let deadline = Instant::now() + limit;
             if status.role != Role::Leader {
                 return Err(ConsensusError::NotLeader { leader: status.leader });
@@ -134,7 +134,7 @@ impl Consensus {
 
 /// Picks the next leader: `wanted` if it is another voter, or by default the voter with the longest log.
 fn successor(status: &RaftStatus, wanted: Option<NodeId>) -> Result<NodeId, ConsensusError> {
-    let mut others = status.voters.iter().copied().filter(|id| *id != status.node_id);
+    let mut others = status.other_voters();
     let found = match wanted {
         Some(target) => others.find(|id| *id == target),
         None => others.max_by_key(|id| status.matched.get(id).copied().unwrap_or_default()),

@@ -17,7 +17,7 @@ use crate::{
     Consensus, ConsensusError, Options, RaftStatus, Role, RpcKind,
     clock::Moment,
     messages,
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     timeouts::RPC_ROUND_TRIPS,
     votes::ballot,
 };

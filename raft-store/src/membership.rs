@@ -11,7 +11,7 @@ use openraft::ChangeMembers;
 
 use crate::{
     Consensus, ConsensusError,
-    read_index::{Rounds, with_timeout},
+    rounds::{Rounds, with_timeout},
     types::Peer,
 };
 

@@ -4,7 +4,7 @@ use openraft::{async_runtime::WatchReceiver, type_config::alias::WatchReceiverOf
 
 use crate::{
     ConsensusError,
-    read_index::stopped,
+    rounds::stopped,
     types::{Metrics, Raft, TypeConfig},
 };
 

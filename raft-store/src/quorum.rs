@@ -102,7 +102,7 @@ impl Quorum {
     /// How long a leader may be out of contact before it counts as lost.
     pub(crate) fn leader_loss_timeout(&self, status: &RaftStatus) -> Duration {
         let round_trip = match status.role {
-            Role::Leader => self.timeouts.longest_round_trip(status),
+            Role::Leader => self.timeouts.longest_round_trip(status.other_voters()),
             _ => status.leader.map_or(Duration::ZERO, |leader| self.timeouts.round_trip(leader)),
         };
         (self.timeouts.election(round_trip) + self.timeouts.max_jitter()) * LEADER_LOSS_TIMEOUTS
@@ -190,7 +190,7 @@ impl Quorum {
     /// timeouts have not expired yet.
     pub(crate) fn is_followed(&self, status: &RaftStatus) -> bool {
         // Allow one extra round trip, because an acknowledgement is already that old when it arrives.
-        let round_trip = self.timeouts.longest_round_trip(status);
+        let round_trip = self.timeouts.longest_round_trip(status.other_voters());
         self.is_acknowledged_within(status, self.timeouts.election(round_trip) + round_trip)
     }
 

@@ -18,7 +18,7 @@ use crate::{
     Consensus, ConsensusError, RpcKind, StoreError, Transport,
     log::LogStore,
     messages,
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     snapshot_transfer::CHUNK_BYTES,
     threads::Mutex,

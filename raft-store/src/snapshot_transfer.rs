@@ -17,7 +17,7 @@ use crate::{
     Consensus, ConsensusError, RpcKind,
     messages::{self, ChunkError, RemoteError, Response, SnapshotChunk},
     network::{BACKOFF, Connection, unreachable},
-    read_index::{decode_payload, stopped},
+    rounds::{decode_payload, stopped},
     snapshot::{Snapshots, StoredSnapshot},
     types::{TypeConfig, Vote},
 };

@@ -78,6 +78,10 @@ impl RaftStatus {
         !self.voter_sets.is_empty() && self.voter_sets.iter().all(has_majority)
     }
 
+    pub(crate) fn other_voters(&self) -> impl Iterator<Item = NodeId> + Clone {
+        self.voters.iter().copied().filter(|voter| *voter != self.node_id)
+    }
+
     /// Whether this node is the leader and the only member. No timeout can change that, so the heartbeat and election
     /// timers may pause.
     pub(crate) fn leads_alone(&self) -> bool {

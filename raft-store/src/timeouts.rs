@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
 
-use crate::{Options, RaftStatus, Transport};
+use crate::{Options, Transport};
 
 /// The number of round trips that are added to the leader lease to give the election timeout. TCP needs about one round
 /// trip to resend a lost heartbeat, so two round trips also cover a lost retransmission.
@@ -67,10 +67,9 @@ impl Timeouts {
         self.transport.round_trip(node)
     }
 
-    /// The round trip to the most distant voter.
-    pub(crate) fn longest_round_trip(&self, status: &RaftStatus) -> Duration {
-        let others = status.voters.iter().filter(|voter| **voter != status.node_id);
-        others.map(|voter| self.round_trip(*voter)).max().unwrap_or_default()
+    /// The round trip to the most distant of `nodes`.
+    pub(crate) fn longest_round_trip(&self, nodes: impl IntoIterator<Item = NodeId>) -> Duration {
+        nodes.into_iter().map(|node| self.round_trip(node)).max().unwrap_or_default()
     }
 
     /// `base` plus `round_trips` times the round-trip time to `node`.

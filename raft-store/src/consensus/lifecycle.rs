@@ -28,7 +28,7 @@ use crate::{
     proposals::ProposalBatcher,
     quarantine,
     quorum::Quorum,
-    read_index::{Rounds, stopped, with_timeout},
+    rounds::{Rounds, stopped, with_timeout},
     snapshot::Snapshots,
     snapshot_fetch::{self, OutgoingSnapshot},
     snapshot_transfer::IncomingSnapshot,
@@ -183,7 +183,6 @@ impl Consensus {
             log_end,
             applied,
             noticed_commit_index: Arc::default(),
-
             status,
             leader,
             snapshots,

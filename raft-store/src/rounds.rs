@@ -104,7 +104,7 @@ impl Rounds {
 
     async fn confirm_leadership(&self) -> Result<Linearizer<TypeConfig>, ConsensusError> {
         let voters: Vec<_> = MetricsWatch::of(&self.raft).with_value(|it| it.membership_config.voter_ids().collect());
-        let round_trip = voters.into_iter().map(|voter| self.timeouts.round_trip(voter)).max().unwrap_or_default();
+        let round_trip = self.timeouts.longest_round_trip(voters);
         // openraft sends a node one empty append at a time, so an earlier one may have to time out first.
         let limit = (RESPONSE_TIMEOUT + round_trip * RPC_ROUND_TRIPS) * 2;
         let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(limit);
