@@ -68,10 +68,9 @@ def provide_hls_js() -> None:
     library = TARGET / "hls.js/node_modules/hls.js/dist/hls.min.js"
     os.environ["AUTORADIO_HLS_JS"] = str(library)
     if not library.is_file():
-        if not shutil.which("npm"):
-            need("need_apt", "npm")
-        options = "--ignore-scripts --no-audit --no-fund --loglevel error hls.js@1.7.5"
-        call("npm", "install", "--prefix", TARGET / "hls.js", *options.split())
+        # One shell runs both commands, because need_node may change the PATH.
+        install = 'npm install --prefix "$1" --ignore-scripts --no-audit --no-fund --loglevel error hls.js@1.7.5'
+        call("bash", "-ec", f". scripts/need; need_node; {install}", "bench", TARGET / "hls.js")
 
 
 def raise_open_files_limit() -> int:
