@@ -111,7 +111,11 @@ pub(crate) fn due_playlists(
         Some(zone) => is_due(playlist, zone, now_ms),
         None => !playlist.has_times(),
     };
-    let music = library.due_music(name, mount, is_due_now, |(_, playlist)| library.has_members(playlist, now_ms));
+    let is_ready = |list: NamedPlaylist<'_>| {
+        let (_, playlist) = list;
+        playlist.clock.is_empty() && !playlist.is_insert() && is_due_now(list) && library.has_members(playlist, now_ms)
+    };
+    let music = library.due_music(name, mount, is_due_now, |list| library.with_steps(list).any(is_ready));
     library.taking_requests(music, is_due_now).into_iter().map(|(name, _)| name.clone()).collect()
 }
 

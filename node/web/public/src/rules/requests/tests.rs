@@ -124,6 +124,19 @@ fn exclusive_daypart_pauses_the_requests_of_other_playlists() {
 }
 
 #[test]
+fn exclusive_clock_pauses_requests_only_while_one_of_its_steps_has_songs() {
+    let mut catalog = station();
+    let slots = Slot::parse_all(&["daily 22:00-23:00".into()]).unwrap();
+    let step = Playlist { folders: vec!["Night".into()], slots, ..Playlist::default() };
+    catalog.library.playlists.insert("Night".parse().unwrap(), step.into());
+    add_track(&mut catalog, 5, "Night/1.mp3", ["Z", "Late", ""]);
+    let clock = add_playlist(&mut catalog, "Hour");
+    (clock.folders, clock.clock, clock.exclusive) = (Vec::new(), vec!["Night".parse().unwrap()], true);
+    assert_eq!(found(&index_at(&catalog, NOW_MS), ""), [3, 2, 1]);
+    assert_eq!(found(&index_at(&catalog, NOW_MS + 10 * HOUR_MS), ""), [5]);
+}
+
+#[test]
 fn song_in_two_playlists_is_listed_once_with_the_shorter_repeat_time() {
     let mut catalog = station();
     let best = add_playlist(&mut catalog, "Best");
