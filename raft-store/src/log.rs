@@ -296,6 +296,29 @@ impl LogStore {
         let (index, _) = found.split_first_chunk::<8>().ok_or_else(|| invalid("a log key is too short"))?;
         Ok(self.read_entries(u64::from_be_bytes(*index).., usize::MAX)?.last().map(|entry| entry.log_id))
     }
+
+    /// Removes the entry at index `from`, and all later ones.
+    async fn truncate_from(&self, from: u64) -> io::Result<()> {
+        // Reset the watermark first, because it must never point to a removed entry.
+        self.sync_and_update(Watermark::forget_entries).await?;
+        // Finding the new last entry may need a disk read before `from`, hence the empty start key.
+        let removed = self.run_read(&[], move |log, wait| {
+            log.remove(&key(from, 0), &key(u64::MAX, u16::MAX), wait)?;
+            Ok(log.last()?.max(log.purged()?))
+        });
+        self.end.set(removed.await?);
+        self.sync_and_update(|_| Ok(())).await
+    }
+
+    /// Removes a tail from an earlier term than the snapshot's last entry. It can never be committed, and openraft does
+    /// not start with it. A former leader has such a tail after it has fetched another node's snapshot.
+    pub(crate) async fn remove_superseded_tail(&self, snapshot_end: LogId) -> io::Result<()> {
+        let last = self.run_read(&[], |log, _| log.last()).await?;
+        if last.is_some_and(|last| last < snapshot_end && last.index >= snapshot_end.index) {
+            self.truncate_from(snapshot_end.index).await?;
+        }
+        Ok(())
+    }
 }
 
 /// Converts a range to half-open bounds.
@@ -434,16 +457,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {
-        let from = last_kept.map_or(0, |id| id.index.saturating_add(1));
-        // Reset the watermark first, because it must never point to a removed entry.
-        self.sync_and_update(Watermark::forget_entries).await?;
-        // Finding the new last entry may need a disk read before `from`, hence the empty start key.
-        let removed = self.run_read(&[], move |log, wait| {
-            log.remove(&key(from, 0), &key(u64::MAX, u16::MAX), wait)?;
-            Ok(log.last()?.max(log.purged()?))
-        });
-        self.end.set(removed.await?);
-        self.sync_and_update(|_| Ok(())).await
+        self.truncate_from(last_kept.map_or(0, |id| id.index.saturating_add(1))).await
     }
 
     /// Removes the entries up to `upto`. The purge mark is synced first, because missing entries without the mark would

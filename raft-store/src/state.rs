@@ -85,6 +85,10 @@ impl StateMachine {
         self.applied_index.clone()
     }
 
+    pub(crate) fn last_applied(&self) -> Option<LogId> {
+        self.applied
+    }
+
     /// Tracks the log entries that erased the content of uploaded files.
     pub(crate) fn erasures(&self) -> Erasures {
         self.erasures.clone()

@@ -96,6 +96,10 @@ impl Consensus {
                 }
                 state => state?,
             };
+            // Not only after a fetch, because the process may have died between writing the snapshot and this step.
+            if let Some(snapshot_end) = state.last_applied() {
+                log.remove_superseded_tail(snapshot_end).await.map_err(|e| startup_error(&options.dir, &e))?;
+            }
             let transfer_task = critical_tasks.register("the task that transfers leadership when the disk is full");
             let erasing = critical_tasks.register("the task that erases deleted file content");
             let eraser = Eraser::new(state.erasures(), log.clone(), &options);

@@ -1,11 +1,14 @@
 //! Tests of node folders: reopening, locking, corruption and newer formats.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use autoradio_machine::{Command, PutRequest};
 use autoradio_store::{Consensus, StoreError};
 
-use crate::{Cluster, TIMEOUT, eventually};
+use crate::{Cluster, TIMEOUT, eventually, put};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restart_keeps_small_and_large_values() {
@@ -145,6 +148,31 @@ async fn corrupt_snapshot_is_fetched_from_another_node() {
     cluster.wait_value(victim, "a", "60").await;
     assert_eq!(cluster.get(victim, "large"), Some(large));
     cluster.wait_restored(victim, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn former_leader_with_an_uncommitted_entry_starts_from_a_fetched_snapshot() {
+    let mut cluster = Cluster::with(3, 20).await;
+    cluster.put_numbers("a", 60).await;
+    cluster.wait_value_on_all("a", "59").await;
+    let former = cluster.leader().await;
+    cluster.node(former).snapshot_now(TIMEOUT).await.unwrap();
+    cluster.isolate(former);
+    assert!(cluster.node(former).propose(&put("a", "lost"), Duration::from_millis(300)).await.is_err());
+    let tail = cluster.node(former).status().last_log_index;
+    cluster.stop(former).await;
+    assert!(!corrupt_snapshots(&cluster, former).is_empty());
+    // The next leader's first entry has the index of the uncommitted one, and ends the other nodes' snapshots.
+    for other in (1..=3).filter(|id| *id != former) {
+        let has_entry = || async { (cluster.node(other).status().applied_index >= tail).then_some(()) };
+        eventually("the next leader's first entry", has_entry).await;
+        cluster.node(other).snapshot_now(TIMEOUT).await.unwrap();
+    }
+    cluster.heal();
+    cluster.start(former).await.unwrap();
+    assert_eq!(cluster.get(former, "a").as_deref(), Some("59"));
+    cluster.put("a", "60").await;
+    cluster.wait_value(former, "a", "60").await;
 }
 
 /// A temporary failure, such as running out of file descriptors, must not be fatal. All nodes write their snapshots at
