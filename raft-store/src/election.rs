@@ -26,11 +26,10 @@ use crate::{
     Consensus, ConsensusError, RaftStatus, Role, RpcKind,
     clock::Moment,
     messages::{self, Response, VoteRequest, VoteResponse},
-    metrics::MetricsWatch,
     quorum::Quorum,
     rounds::{decode_payload, stopped},
     timeouts::STEP_ROUND_TRIPS,
-    types::{LogId, Membership},
+    types::LogId,
     votes::ballot,
 };
 
@@ -199,7 +198,8 @@ impl Consensus {
             }
             // Skip the campaign if this node cannot lead. With a stalled disk, for example, it could not persist its
             // own vote and would only keep other nodes from campaigning.
-            if self.outdated().is_some() || self.disk_waits.is_stalled() || !self.may_campaign() {
+            if self.outdated().is_some() || self.disk_waits.is_stalled() || !self.with_status(RaftStatus::may_campaign)
+            {
                 self.rest_while_alone().await;
                 retry = self.quorum.now() + lease / 4;
                 continue;
@@ -212,16 +212,6 @@ impl Consensus {
             let pause = if matches!(outcome, Ok(true)) { lease } else { between((lease / 4, lease)) };
             (jitter, retry) = (between(spread), self.quorum.now() + pause);
         }
-    }
-
-    /// Whether this node is a voter and not the leader. A voter whose removal is not committed yet still campaigns. It
-    /// may be the only node with that entry, and would then deny its vote to all others.
-    fn may_campaign(&self) -> bool {
-        let (node, is_leader) = self.with_status(|status| (status.node_id, status.role == Role::Leader));
-        let is_voter = |members: &Membership| members.voter_ids().any(|voter| voter == node);
-        !is_leader
-            && MetricsWatch::of(&self.raft)
-                .with_value(|it| is_voter(&it.membership_config) || is_voter(&it.committed_membership_config))
     }
 
     fn pre_vote_request(&self) -> PreVoteRequest {

@@ -50,6 +50,8 @@ pub struct RaftStatus {
     pub voters: Vec<NodeId>,
     /// The voter sets that each need a majority. There are two during a change of voters.
     pub voter_sets: Vec<Vec<NodeId>>,
+    /// The former voters whose removal is not known to be committed. A majority may still need them.
+    pub departing_voters: Vec<NodeId>,
     /// The index of the entry that set the current membership.
     pub members_index: LogIndex,
     /// The members that do not vote.
@@ -76,6 +78,19 @@ impl RaftStatus {
     pub fn is_majority(&self, nodes: &BTreeSet<NodeId>) -> bool {
         let has_majority = |set: &Vec<NodeId>| set.iter().filter(|id| nodes.contains(id)).count() > set.len() / 2;
         !self.voter_sets.is_empty() && self.voter_sets.iter().all(has_majority)
+    }
+
+    /// Whether the consensus still exchanges RPCs with `node`.
+    #[must_use]
+    pub fn has_member(&self, node: NodeId) -> bool {
+        self.addresses.contains_key(&node) || self.departing_voters.contains(&node)
+    }
+
+    /// Whether this node is a voter and not the leader. A departing voter still campaigns. It may be the only node with
+    /// the entry that removes it, and would then deny its vote to all others.
+    pub(crate) fn may_campaign(&self) -> bool {
+        self.role != Role::Leader
+            && (self.voters.contains(&self.node_id) || self.departing_voters.contains(&self.node_id))
     }
 
     pub(crate) fn other_voters(&self) -> impl Iterator<Item = NodeId> + Clone {
@@ -116,6 +131,11 @@ impl RaftStatus {
             purged_index: index(&metrics.purged),
             learners: membership.nodes().map(|(id, _)| *id).filter(|id| !voters.contains(id)).collect(),
             addresses: membership.nodes().map(|(id, peer)| (*id, peer.addr.clone())).collect(),
+            departing_voters: metrics
+                .committed_membership_config
+                .voter_ids()
+                .filter(|id| !voters.contains(id))
+                .collect(),
             voters,
             voter_sets: membership.get_joint_config().iter().map(|set| set.iter().copied().collect()).collect(),
             members_index: index(metrics.membership_config.log_id()),

@@ -222,12 +222,15 @@ async fn leader_that_restarts_during_its_own_removal_completes_it() {
     let other = leader % 2 + 1;
     cluster.isolate(other);
     assert!(cluster.node(leader).set_voters(vec![other], SHORT_TIMEOUT).await.is_err());
-    assert_eq!(cluster.node(leader).status().voters, [other]);
+    let status = cluster.node(leader).status();
+    assert!(status.voters == [other] && status.has_member(leader), "{status:?}");
     cluster.stop(leader).await;
     cluster.start(leader).await.unwrap();
     cluster.heal();
     eventually("the remaining voter to lead", || async { cluster.node(other).leads().then_some(()) }).await;
     cluster.node(other).propose(&put("a", "2"), TIMEOUT).await.unwrap();
+    let has_left = || async { (!cluster.node(other).status().has_member(leader)).then_some(()) };
+    eventually("the removal to be committed", has_left).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -339,12 +339,11 @@ impl RaftHandle {
         self.inner.identity.node_id
     }
 
-    /// Whether `node` was removed from both the member list and the Raft membership. While the node is still in the
-    /// Raft membership, Raft needs its RPCs.
+    /// Whether `node` was removed from both the member list and the Raft membership. Until the second removal is
+    /// committed, Raft needs the node's RPCs.
     #[must_use]
     pub fn is_removed(&self, node: NodeId) -> bool {
-        let in_raft_membership =
-            || self.inner.consensus.watch_status().with_value(|status| status.addresses.contains_key(&node));
+        let in_raft_membership = || self.inner.consensus.watch_status().with_value(|status| status.has_member(node));
         self.read(|machine| machine.was_removed(node)) && !in_raft_membership()
     }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, decoder_complaints, mpv_complaints,
+    Cluster, Encoding, FfmpegLoop, Host, Link, Recording, TIMEOUT, Writer, decoder_complaints, mpv_complaints,
     raise_priority, record_time, wait_until,
 };
 
@@ -155,6 +155,32 @@ fn sources_listeners_and_writers_continue_when_the_leader_leaves() {
     assert_eq!(cluster.member(3, "host1"), serde_json::Value::Null, "no member any more");
     assert_has_keys(&cluster, 2, &writer.finish());
     assert_eq!(cluster.terminate(1), 0, "the daemon waits, and ends when told: {}", cluster.log(1));
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn removed_leader_of_two_nodes_stays_on_air_until_its_successor_returns() {
+    let mut cluster = Cluster::up(2);
+    let credentials = cluster.create_mount(1, "/live.mp3");
+    let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1)]);
+    wait_until("on air", TIMEOUT, || cluster.origin(1, "/live.mp3"));
+    let mut listener = Recording::start(&cluster.testbed, "at1.mp3", Host::Node(1), "/live.mp3");
+    listener.wait_more(40_000, TIMEOUT);
+    assert_eq!(cluster.leader(1), Some(1));
+
+    // The delay leaves time to kill host2 between the removal and the transfer of leadership.
+    cluster.testbed.delay(Host::Node(2), Link { rtt_ms: 300, ..Link::default() });
+    let id = cluster.member(1, "host1")["id"].as_str().expect("an id").to_owned();
+    let (code, _, message) = cluster.etcdctl(1, &["member", "remove", &id]);
+    assert_eq!(code, 0, "{message}");
+    cluster.kill(2);
+    listener.wait_more(100_000, TIMEOUT);
+    assert!(listener.connected() && !cluster.log(1).contains("was removed from cluster"), "{}", cluster.log(1));
+
+    cluster.restart(2);
+    cluster.wait_log(1, "was removed from cluster");
+    wait_until("host2 accepts a write", TIMEOUT, || (cluster.etcdctl(2, &["put", "a", "1"]).0 == 0).then_some(()));
+    cluster.wait_voters(2, 1);
 }
 
 #[test]
