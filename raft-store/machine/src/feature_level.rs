@@ -58,8 +58,10 @@ impl Level {
     /// further kinds of inserts, queues get pins and listeners' requests, and tracks can be fetched from URLs.
     /// Mounts get aliases.
     pub const NINTH: Self = Self(9);
+    /// The level of all changes after 1.1.0, up to the next release.
+    pub const TENTH: Self = Self(10);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::NINTH;
+    pub const LATEST: Self = Self::TENTH;
 
     /// The level after this one.
     #[must_use]

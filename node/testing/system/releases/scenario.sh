@@ -362,3 +362,4 @@ http_api
 music_and_shows
 [[ $release != 1dc883a1 && $release != df3d4283 ]] || exit 0
 programme
+[[ $release != 06088e0b ]] || exit 0
