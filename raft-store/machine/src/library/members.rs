@@ -158,6 +158,11 @@ impl Library {
         std::iter::once(playlist).chain(self.steps(playlist.1))
     }
 
+    /// A playlist of songs, or the steps of a clock that are playlists of songs.
+    pub fn song_lists<'a>(&'a self, playlist: NamedPlaylist<'a>) -> impl Iterator<Item = NamedPlaylist<'a>> {
+        self.with_steps(playlist).filter(|(_, it)| !it.is_insert() && it.clock.is_empty())
+    }
+
     /// The playlists of songs from which a mount's listeners may request at some time of the week.
     #[must_use]
     pub fn request_playlists<'a>(&'a self, name: &MountName, mount: &'a Mount) -> Vec<NamedPlaylist<'a>> {
@@ -196,7 +201,7 @@ impl Library {
     ) -> Vec<NamedPlaylist<'a>> {
         let mut found = Vec::new();
         for (name, playlist) in music {
-            let songs = self.with_steps((name, playlist)).filter(|(_, it)| !it.is_insert() && it.clock.is_empty());
+            let songs = self.song_lists((name, playlist));
             found.extend(songs.filter(|step| (playlist.requests || step.1.requests) && is_due(*step)));
         }
         found.sort_by_key(|(name, _)| *name);

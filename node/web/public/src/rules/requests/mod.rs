@@ -111,11 +111,8 @@ pub(crate) fn due_playlists(
         Some(zone) => is_due(playlist, zone, now_ms),
         None => !playlist.has_times(),
     };
-    let is_ready = |list: NamedPlaylist<'_>| {
-        let (_, playlist) = list;
-        playlist.clock.is_empty() && !playlist.is_insert() && is_due_now(list) && library.has_members(playlist, now_ms)
-    };
-    let music = library.due_music(name, mount, is_due_now, |list| library.with_steps(list).any(is_ready));
+    let is_ready = |list: NamedPlaylist<'_>| is_due_now(list) && library.has_members(list.1, now_ms);
+    let music = library.due_music(name, mount, is_due_now, |list| library.song_lists(list).any(is_ready));
     library.taking_requests(music, is_due_now).into_iter().map(|(name, _)| name.clone()).collect()
 }
 
