@@ -109,3 +109,18 @@ pub(crate) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
     });
     ListDjDigestsReply { digests: digests.collect() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Without its record, a repeated import would not recognize what people have changed.
+    #[test]
+    fn record_is_found_where_earlier_releases_stored_it() {
+        let (key, value) = (Bytes::from("autoradio/jobs/imports/a1/station/1"), Bytes::from("{}"));
+        let mut machine = Machine::default();
+        let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
+        machine.apply(1, &Command::Put(put)).result.unwrap();
+        assert_eq!(entries(&machine), BTreeMap::from([(key, value)]));
+    }
+}
