@@ -202,7 +202,10 @@ impl Station {
 
 /// Whether a recorded fact still holds. A JSON field that was null has no recorded type, so any type matches.
 fn holds(current: &Facts, fact: &str) -> bool {
-    current.contains(fact) || current.iter().any(|other| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':')))
+    // A test build does not know its commit, and reports null.
+    let is_unknown_commit = fact.ends_with(".commit:string") && current.contains(fact.trim_end_matches(":string"));
+    let has_gained_type = |other: &String| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':'));
+    current.contains(fact) || is_unknown_commit || current.iter().any(has_gained_type)
 }
 
 /// The fact that the current build must show in place of a recorded one. Earlier releases declared a counter on port 2379
