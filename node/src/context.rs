@@ -10,7 +10,7 @@ use autoradio_events::Reporter;
 use autoradio_files::data::{Data, DeletionGuard};
 use autoradio_history::History;
 use autoradio_library::Library;
-use autoradio_placement::bandwidth::Limit;
+use autoradio_placement::nodes::bandwidth::Limit;
 use autoradio_playout::Playout;
 use autoradio_public::Public;
 use autoradio_recording::Recordings;

@@ -10,7 +10,7 @@ use autoradio_demo::{
     node::{DemoNode, address, http_address},
 };
 use autoradio_machine::{MountName, Settings};
-use autoradio_placement::{ClusterView, fallback};
+use autoradio_placement::{ClusterView, failover::fallback};
 use autoradio_runtime::open_files::ConnectionLimits;
 use tokio::{
     runtime::Runtime,

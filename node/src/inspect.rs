@@ -7,7 +7,7 @@ use autoradio_cluster::{
     tls,
     trust::now_ms,
 };
-use autoradio_placement::doctor::{Certificate, Diagnostics, Probe, Service, probes};
+use autoradio_placement::status::doctor::{Certificate, Diagnostics, Probe, Service, probes};
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
 use autoradio_runtime::{child::Ffmpeg, input, open_files::ConnectionLimits};
 use futures_util::{StreamExt, future::join_all};

@@ -30,7 +30,7 @@ LISTENER_CPU_PERCENT = 0.00228
 LISTENER_MEMORY_MB = 0.00216
 HLS_CPU_FACTOR = 2.3
 
-# Not measured. What admission reserves for headers and retransmissions (node/cluster/placement/src/bandwidth.rs).
+# Not measured. What admission reserves for headers and retransmissions (node/cluster/placement/src/nodes/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
 # A node keeps this much more audio of a mount that has HLS players (docs/reference/limits.md).
 HLS_LOG_EXTRA_SECONDS = 26

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_placement::own_address::is_private;
+use autoradio_placement::nodes::own_address::is_private;
 use autoradio_runtime::{
     open_files::{self, ConnectionLimits},
     socket_unit,

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_placement::own_address::is_private;
+use autoradio_placement::nodes::own_address::is_private;
 
 /// Timeout for a lookup. An unresponsive name server would otherwise take 30 seconds.
 const RESOLVER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{Setting, Settings};
-use autoradio_placement::own_address;
+use autoradio_placement::nodes::own_address;
 use autoradio_runtime::open_files::ConnectionLimits;
 use autoradio_sources::TranscoderChoice;
 

@@ -12,7 +12,7 @@ use autoradio_cluster::{
     trust::{CERTIFICATE_LIFETIME, TrustError, Validity},
 };
 use autoradio_etcd::server::{Listener, Port};
-use autoradio_placement::host::url_host;
+use autoradio_placement::nodes::host::url_host;
 use autoradio_runtime::backoff::Backoff;
 use rustls::{
     ServerConfig,

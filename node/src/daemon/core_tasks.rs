@@ -7,7 +7,7 @@ use autoradio_cluster::{
     peer::{Loads, OwnLoad},
     raft, server, view,
 };
-use autoradio_placement::{ClusterView, cluster_log::ClusterLog};
+use autoradio_placement::{ClusterView, status::cluster_log::ClusterLog};
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, supervisor::Supervisor};
 use autoradio_store::RaftStatus;

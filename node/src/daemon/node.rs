@@ -12,7 +12,7 @@ use autoradio_cluster::{
 use autoradio_etcd::WatchHub;
 use autoradio_machine::{Command, Refusal};
 use autoradio_placement::{
-    reach::successor,
+    nodes::reach::successor,
     settings::{initial_settings, not_stored},
 };
 use autoradio_runtime::watched::WatchReceiverExt;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The lock's key. Its value is the name of the holder.
-const KEY: Bytes = Bytes::from_static(autoradio_placement::takeover::RESTART_KEY);
+const KEY: Bytes = Bytes::from_static(autoradio_placement::failover::takeover::RESTART_KEY);
 /// Lifetime of the lock's lease. It limits how long a node that never comes back can block other restarts.
 const TTL_S: i64 = 120;
 /// How long to wait for the restart lock. Up to fifty nodes may hold it in turn, for a few seconds each.

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use autoradio_placement::{
-    eligibility::{IneligibleReason, eligibility},
-    status_line::status_line,
+    nodes::eligibility::{IneligibleReason, eligibility},
+    status::status_line::status_line,
 };
 use autoradio_runtime::watched::WatchExt;
 use autoradio_runtime::{port_service, socket_unit};

@@ -8,12 +8,14 @@ use autoradio_files::data::LastBackup;
 use autoradio_http::pages::PageCache;
 use autoradio_machine::{MountName, OriginKind};
 use autoradio_placement::{
-    ClusterView, eligibility,
-    health::{DNS_SERVING, health},
-    link::peer_status,
-    log_holders::LogHolders,
-    playing::{Kind, of_active_mounts},
-    visibility::is_hidden,
+    ClusterView,
+    mounts::visibility::is_hidden,
+    nodes::{eligibility, link::peer_status},
+    replication::log_holders::LogHolders,
+    status::{
+        health::{DNS_SERVING, health},
+        playing::{Kind, of_active_mounts},
+    },
 };
 use autoradio_store::Role;
 use autoradio_stream::logs::MountLogs;

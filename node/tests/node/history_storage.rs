@@ -6,7 +6,7 @@ use autoradio_events::history::Play;
 use autoradio_history_db::{Connection, Detail, Reader, Record, Selection, Store};
 use autoradio_machine::MountName;
 use autoradio_node::context::Context;
-use autoradio_placement::history::HistoryRole;
+use autoradio_placement::reports::history::HistoryRole;
 use autoradio_proto::admin::{HistoryCoverage, StatsReply, StatsRequest};
 use futures_util::TryStreamExt;
 use jiff::Timestamp;

@@ -103,7 +103,7 @@ async fn dns_port_conflict_is_reported_and_dns_starts_when_it_is_free() {
     })
     .await;
     let problem = eventually("the status names it", async || {
-        let problems = autoradio_placement::health::health(&cluster.context(0).view.now()).problems;
+        let problems = autoradio_placement::status::health::health(&cluster.context(0).view.now()).problems;
         problems.into_iter().find(|problem| problem.contains("does not answer DNS"))
     })
     .await;

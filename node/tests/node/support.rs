@@ -10,7 +10,7 @@ use autoradio_node::{
     context::Context,
     daemon::{Node, Start},
 };
-use autoradio_placement::data_copies::data_copies;
+use autoradio_placement::status::data_copies::data_copies;
 use autoradio_runtime::open_files::ConnectionLimits;
 use tempfile::TempDir;
 

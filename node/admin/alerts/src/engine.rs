@@ -9,7 +9,7 @@ use std::{
 use autoradio_events::http_client::HttpClient;
 use autoradio_files::data::LastBackup;
 use autoradio_machine::NodeId;
-use autoradio_placement::{ClusterView, ledger::Ledger};
+use autoradio_placement::{ClusterView, reports::ledger::Ledger};
 use autoradio_runtime::{
     aligned,
     connection_limits::LogThrottle,

@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Alert, Channel, Condition};
 use autoradio_placement::{
-    eligibility::LIVENESS_TIMEOUT_MS,
-    ledger::{Delivery, INCIDENTS_MAX, Incident, Ledger, Stage},
+    nodes::eligibility::LIVENESS_TIMEOUT_MS,
+    reports::ledger::{Delivery, INCIDENTS_MAX, Incident, Ledger, Stage},
 };
 
 pub use self::message::headline;

@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf};
 
 use autoradio_machine::ClusterId;
-use autoradio_placement::ledger::Ledger;
+use autoradio_placement::reports::ledger::Ledger;
 use autoradio_runtime::object_folder::ObjectFolder;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;

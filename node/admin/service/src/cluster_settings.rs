@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Command, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest};
 use autoradio_placement::{
-    extra_ports::{check_http_port, check_rtmp_port},
+    routing::extra_ports::{check_http_port, check_rtmp_port},
     settings::{default_of, in_force},
 };
 use autoradio_proto::{

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_cluster::{caller::Requester, peer::Lane, server::ReplicationService};
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::{eligibility::is_alive, label::node_label};
+use autoradio_placement::{label::node_label, nodes::eligibility::is_alive};
 use autoradio_proto::{
     failure,
     peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action},

@@ -7,7 +7,7 @@ use autoradio_machine::{
     DeleteRequest, Op, PutRequest, TxnRequest,
     dns::{self, DEFAULT_TTL_S, Data, Kind, Record},
 };
-use autoradio_placement::{ClusterView, host::nameservers, zone};
+use autoradio_placement::{ClusterView, nodes::host::nameservers, routing::zone};
 use autoradio_proto::{
     admin::{
         AddDnsRecordReply, AddDnsRecordRequest, DeleteDnsRecordsRequest, DnsRecord, DnsRecordList,

@@ -7,7 +7,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup::{self, Upload};
 use autoradio_files::data::Progress;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
-use autoradio_placement::{ClusterView, membership};
+use autoradio_placement::{ClusterView, nodes::membership};
 use autoradio_proto::{
     failure,
     keep::{

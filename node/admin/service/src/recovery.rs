@@ -6,8 +6,8 @@ use autoradio_files::data::{Gap, Progress};
 use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Machine, NodeId, hex_id};
 use autoradio_placement::{
-    eligibility,
     label::{node_label, sorted_labels},
+    nodes::eligibility,
 };
 use autoradio_proto::{
     failure,

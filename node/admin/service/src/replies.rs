@@ -6,17 +6,21 @@ use autoradio_http::status_json::unreached_by;
 use autoradio_machine::{Member, Mount, MountName, OriginKind, hex_id};
 use autoradio_placement::{
     ClusterView,
-    balance::{NodeRating, explain},
-    data_copies::DataCopies,
-    eligibility::is_alive,
-    health::{health, without_majority},
     label::{compare_names, node_label, sorted_labels},
-    link::{self, peer_status},
-    log_holders::{LogHolders, NodeLog},
-    mount_warnings,
-    playing::{Playing, fallback_name, playing},
-    reach::{BlockedPort, find_blocked},
-    rejected_sources,
+    nodes::{
+        eligibility::is_alive,
+        link::peer_status,
+        reach::{BlockedPort, find_blocked},
+    },
+    replication::log_holders::{LogHolders, NodeLog},
+    routing::balance::{NodeRating, explain},
+    status::{
+        data_copies::DataCopies,
+        health::{health, without_majority},
+        link_problems, mount_warnings,
+        playing::{Playing, fallback_name, playing},
+        rejected_sources,
+    },
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 use autoradio_rtmp::{secure_server_url, server_url};
@@ -25,7 +29,7 @@ use autoradio_settings::Resource;
 /// The status of the whole cluster.
 pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
     let (health, closed) = (health(view), find_blocked(view));
-    let link_problems = link::problems(view, &closed);
+    let link_problems = link_problems::problems(view, &closed);
     let mut members: Vec<_> = view.catalog.members.values().collect();
     // Sort by name, because the store's order by id is meaningless to a reader.
     members.sort_by(|a, b| compare_names(&a.name, &b.name).then(a.id.cmp(&b.id)));
@@ -73,7 +77,12 @@ pub(super) fn mounts(view: &ClusterView) -> Vec<MountInfo> {
         .collect()
 }
 
-fn node(view: &ClusterView, closed: &[BlockedPort], link_problems: &[link::Problem], member: &Member) -> NodeInfo {
+fn node(
+    view: &ClusterView,
+    closed: &[BlockedPort],
+    link_problems: &[link_problems::Problem],
+    member: &Member,
+) -> NodeInfo {
     let report = view.loads.get(&member.id);
     let load = report.map(|report| report.load.clone()).unwrap_or_default();
     let state = match (is_alive(view, member.id), member.drained) {

@@ -3,9 +3,14 @@
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_files::data::LastBackup;
 use autoradio_machine::{Command, MemberUpdate, Mount, MountName, NodeId, Takeover, bin::Item, hex_id};
-use autoradio_placement::aac_sibling;
-use autoradio_placement::relay_address;
-use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
+use autoradio_placement::mounts::aac_sibling;
+use autoradio_placement::routing::relay_address;
+use autoradio_placement::{
+    ClusterView,
+    failover::{fallback, transcode},
+    mounts::alias,
+    replication::log_holders::LogHolders,
+};
 use autoradio_proto::{
     admin::{
         AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, BackupInfo, CreateDjRequest,

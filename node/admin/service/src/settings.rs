@@ -1,7 +1,7 @@
 //! The parts of a mount change that only the daemon handles. The settings are defined in `autoradio_settings`.
 
 use autoradio_machine::{Mount, MountName};
-use autoradio_placement::{ClusterView, extra_ports};
+use autoradio_placement::{ClusterView, routing::extra_ports};
 use autoradio_proto::admin::MountSettings;
 pub(super) use autoradio_settings::clear;
 use autoradio_text::{InvalidValue, invalid};

@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Catalog, Machine, Mount, MountName, UniqueId, bin::Item, show::Show};
 use autoradio_placement::ClusterView;
-use autoradio_placement::relay_address::check_relay;
+use autoradio_placement::routing::relay_address::check_relay;
 use autoradio_proto::{
     admin::{
         ChangeBroadcastRequest, DeleteShowReply, DeleteShowRequest, ListBroadcastsReply, ListBroadcastsRequest,

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_placement::{
     ClusterView,
-    cluster_log::{ClusterLog, Line},
-    reach::ReachabilityReport,
+    nodes::reach::ReachabilityReport,
+    status::cluster_log::{ClusterLog, Line},
 };
 use autoradio_runtime::aligned;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};

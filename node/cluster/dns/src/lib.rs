@@ -40,7 +40,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_placement::{
     ClusterView,
-    health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
+    status::health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
 };
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{backoff::Backoff, port_owner, supervisor::Supervisor};

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_placement::doctor::Delegation;
+use autoradio_placement::status::doctor::Delegation;
 use hickory_proto::{
     op::{Edns, Message, Query, ResponseCode},
     rr::{Name, RData, Record, RecordType},

@@ -15,12 +15,13 @@ use autoradio_machine::{
 };
 use autoradio_placement::{
     ClusterView,
-    balance::weigh,
-    eligibility::{has_fresh_report, usable},
-    host::{nameservers, node_host},
-    own_address::is_behind_nat,
+    nodes::{
+        eligibility::{has_fresh_report, usable},
+        host::{nameservers, node_host},
+        own_address::is_behind_nat,
+    },
+    routing::{balance::weigh, zone::served},
     seeded_hash::Rng,
-    zone::served,
 };
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use autoradio_placement::health::DNS_IDLE;
+use autoradio_placement::status::health::DNS_IDLE;
 
 /// The DNS server's status text. Clones share the same value.
 #[derive(Clone, Debug)]

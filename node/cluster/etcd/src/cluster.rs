@@ -3,7 +3,7 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{Access, Command, Member, MemberAdd, MemberUpdate, NodeId, Response as Answer};
-use autoradio_placement::membership::{self, UnsafeRemoval};
+use autoradio_placement::nodes::membership::{self, UnsafeRemoval};
 use autoradio_proto::etcd::etcdserverpb::{
     self as pb, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
     MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest, MemberUpdateResponse,

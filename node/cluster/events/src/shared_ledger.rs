@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_placement::ledger::Ledger;
+use autoradio_placement::reports::ledger::Ledger;
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 

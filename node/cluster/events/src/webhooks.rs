@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Hook, Topic};
-use autoradio_placement::{ClusterView, label::node_label, ledger::Delivery};
+use autoradio_placement::{ClusterView, label::node_label, reports::ledger::Delivery};
 use autoradio_runtime::{backoff::Backoff, connection_limits::LogThrottle};
 use autoradio_text::redact;
 use tokio::{

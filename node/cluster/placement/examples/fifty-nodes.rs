@@ -14,8 +14,8 @@ use autoradio_http::{panel::rules::icecast_json::IcecastStatus, status_json::sta
 use autoradio_machine::{Claim, Member, Mount, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
     ClusterView, Load, LoadReport, MountLoad,
-    followers::{FollowedMounts, FollowerPool},
-    load_change::LoadChange,
+    replication::followers::{FollowedMounts, FollowerPool},
+    reports::load_change::LoadChange,
 };
 
 const NODES: NodeId = 50;
@@ -36,7 +36,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
         waits_until_ms: 0,
         is_leftover: false,
         has_hls_players: false,
-        song: autoradio_placement::song::Song::default(),
+        song: autoradio_placement::reports::song::Song::default(),
         epoch: 1_000 + n,
         seq,
         live: true,

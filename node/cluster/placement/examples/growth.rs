@@ -11,7 +11,7 @@ use std::{
 use autoradio_machine::{
     Budget, Command, DeleteRequest, InitRequest, LeaseInfo, Machine, Member, MemberUpdate, PutRequest, RangeRequest,
 };
-use autoradio_placement::leases::LeaseTracker;
+use autoradio_placement::nodes::leases::LeaseTracker;
 
 /// The numbers of keys, leases and mounts: a small station, a large cluster, and more than any real deployment.
 const SIZES: [u64; 3] = [64, 1_000, 20_000];

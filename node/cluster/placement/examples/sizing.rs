@@ -14,8 +14,11 @@ use std::{
 use autoradio_dns::rules::apex_addresses;
 use autoradio_machine::{Claim, Member, MountName, NodeId, Origin, PublicFace};
 use autoradio_placement::{
-    ClusterView, Load, LoadReport, MountLoad, bandwidth::with_overhead, followers::FollowerPool, link::Link,
-    seeded_hash::Rng, settings::ClusterSettings, tree::Topology,
+    ClusterView, Load, LoadReport, MountLoad,
+    nodes::{bandwidth::with_overhead, link::Link},
+    replication::{followers::FollowerPool, tree::Topology},
+    seeded_hash::Rng,
+    settings::ClusterSettings,
 };
 use serde::{Deserialize, Serialize};
 

@@ -11,19 +11,16 @@ use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    claims::ClaimReports,
-    eligibility::alive_loads,
-    history::HistoryLoad,
-    https::HttpsLoad,
-    lag::LogPosition,
-    ledger::Ledger,
-    link::Link,
-    playing::ChangeTimes,
-    reach::{ConnectFailure, ReachabilityReport},
-    rejected_sources::RejectedSource,
+    failover::{claims::ClaimReports, transcode::TranscoderLoad},
+    nodes::{
+        eligibility::alive_loads,
+        link::Link,
+        reach::{ConnectFailure, ReachabilityReport},
+    },
+    replication::lag::LogPosition,
+    reports::{history::HistoryLoad, ledger::Ledger, song::Song},
     settings::ClusterSettings,
-    song::Song,
-    transcode::TranscoderLoad,
+    status::{https::HttpsLoad, playing::ChangeTimes, rejected_sources::RejectedSource},
 };
 
 /// Mounts, members, origins and loads at one moment, as this node sees them.
@@ -150,7 +147,7 @@ pub struct Load {
     /// The bytes per second sent in the last few seconds: the network device's rate or the rate to listeners, whichever
     /// is higher.
     pub sent_bytes_per_s: u64,
-    /// The bandwidth that the node's listeners and replication need (see [`crate::bandwidth`]). Earlier releases do not
+    /// The bandwidth that the node's listeners and replication need (see [`crate::nodes::bandwidth`]). Earlier releases do not
     /// report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_bytes_per_s: Option<u64>,
@@ -170,7 +167,7 @@ pub struct Load {
     pub history: Option<HistoryLoad>,
     /// For each kind of file that the node knows of, such as `recordings`, the copies of its own files.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub files: BTreeMap<String, crate::data_copies::FileCopies>,
+    pub files: BTreeMap<String, crate::status::data_copies::FileCopies>,
     /// Whether the node is ready for listeners: its HTTP ports are bound, it has caught up, and it is not stopping.
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.
@@ -185,7 +182,7 @@ pub struct Load {
     pub clock_ms: u64,
     /// The node's cluster time at the time of the report. Earlier releases do not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub cluster_time: Option<crate::running_time::RunningTime>,
+    pub cluster_time: Option<crate::nodes::running_time::RunningTime>,
     /// The peers whose peer port the node cannot reach.
     pub unreached: BTreeMap<NodeId, ConnectFailure>,
     /// The node's link to each peer that has responded to it.
@@ -207,7 +204,7 @@ pub struct Load {
     /// Whether the node's Icecast accepts sources. In earlier releases, Icecast accepts sources only if proxying is
     /// off.
     pub icecast_takes_sources: bool,
-    /// The [extra ports](crate::extra_ports) that the node has open.
+    /// The [extra ports](crate::routing::extra_ports) that the node has open.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub extra_ports: Vec<u16>,
     /// The port on which the node accepts RTMP sources.
@@ -224,7 +221,7 @@ pub struct Load {
     /// Why the node's last attempts to fetch these relayed mounts failed. Secrets are redacted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub relay_failures: BTreeMap<MountName, String>,
-    /// The first few mounts for which the node has no audio while it is isolated. See [`crate::isolation`].
+    /// The first few mounts for which the node has no audio while it is isolated. See [`crate::failover::isolation`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub starved: Vec<MountName>,
     /// Whether claiming a mount requires a majority, because the cluster's feature level is too low for provisional
@@ -247,10 +244,10 @@ pub struct Load {
     pub dead_air: BTreeSet<MountName>,
     /// The first few mounts whose music is late on this node, or that it could not take over.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub music: BTreeMap<MountName, crate::music::MusicShortfall>,
+    pub music: BTreeMap<MountName, crate::failover::music::MusicShortfall>,
     /// Set by the node that compares the library with the stored files.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub missing_audio: Option<crate::missing_audio::MissingAudio>,
+    pub missing_audio: Option<crate::status::missing_audio::MissingAudio>,
     /// The size of the audio that only the bin keeps. This field is not sent to other nodes.
     #[serde(skip)]
     pub bin_bytes: u64,

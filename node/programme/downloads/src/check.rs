@@ -7,7 +7,7 @@ use autoradio_machine::{
     Catalog, UniqueId,
     library::{Download, DownloadState, LibraryWrite, Track, TrackId},
 };
-use autoradio_placement::relay_address::check_destination;
+use autoradio_placement::routing::relay_address::check_destination;
 use autoradio_text::{redact, sanitize};
 use autoradio_timetable::{local_time, time_zone};
 use tokio::task::spawn_blocking;

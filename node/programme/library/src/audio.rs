@@ -15,7 +15,7 @@ use autoradio_files::{
     rules::copies::{Holder, Stored},
 };
 use autoradio_machine::library::{AudioId, Track, TrackId};
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 

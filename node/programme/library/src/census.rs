@@ -11,7 +11,10 @@ use autoradio_files::{
     rules::copies::Holder,
 };
 use autoradio_machine::{Catalog, NodeId, library::AudioId};
-use autoradio_placement::{data_copies::FILE_COPIES, eligibility::is_alive, missing_audio::MissingAudio};
+use autoradio_placement::{
+    nodes::eligibility::is_alive,
+    status::{data_copies::FILE_COPIES, missing_audio::MissingAudio},
+};
 use autoradio_runtime::aligned;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;

@@ -7,7 +7,7 @@ use autoradio_machine::{
     MountName,
     library::{Clip, Track, TrackId},
 };
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_files::{Files, Kind, Policy, layout::Group, rules::deletion::Rules};
 use autoradio_machine::library::AudioId;
-use autoradio_placement::data_copies::TRACKS;
+use autoradio_placement::status::data_copies::TRACKS;
 
 use crate::file::{TrackFile, group_of, group_start, group_starts, ids_of};
 use crate::retention::collections;

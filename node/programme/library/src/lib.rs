@@ -35,7 +35,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_files::{Context, Files, Kind, Locked, Metrics, data::Dataset};
 
-use autoradio_placement::{data_copies::FileCopies, missing_audio::MissingAudio};
+use autoradio_placement::status::{data_copies::FileCopies, missing_audio::MissingAudio};
 use autoradio_proto::peer::{RecordingReply, RecordingRequest};
 use futures_util::future::BoxFuture;
 use tokio::sync::{OnceCell, Semaphore};

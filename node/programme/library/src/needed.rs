@@ -7,7 +7,7 @@ use autoradio_machine::{
     bin::{BinId, Item},
     library::{AudioId, BroadcastKey, Clip, Track, TrackId},
 };
-use autoradio_placement::missing_audio::MissingAudio;
+use autoradio_placement::status::missing_audio::MissingAudio;
 
 use crate::{
     file::audio_blocks,

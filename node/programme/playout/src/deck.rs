@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_media::Cut;
-use autoradio_placement::{music::MusicShortfall, seeded_hash::hash};
+use autoradio_placement::{failover::music::MusicShortfall, seeded_hash::hash};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 

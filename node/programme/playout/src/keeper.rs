@@ -5,8 +5,8 @@ use std::time::Duration;
 use autoradio_files::{Locked, Notice};
 use autoradio_machine::{Mount, MountName, NodeId, library::Library};
 use autoradio_placement::{
-    eligibility::is_alive,
-    music::{self, Lateness, MusicShortfall, keepers},
+    failover::music::{self, Lateness, MusicShortfall, keepers},
+    nodes::eligibility::is_alive,
 };
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, problems::Scope};

@@ -31,7 +31,7 @@ use autoradio_files::Locked;
 use autoradio_library::Library;
 use autoradio_machine::{Mount, MountName, NodeId, OriginKind};
 use autoradio_media::{EpochKind, Format, MountLog};
-use autoradio_placement::{
+use autoradio_placement::failover::{
     fallback::{has_waiting_source, waiting_djs},
     music::{MusicShortfall, SHORTFALLS_MAX},
 };
@@ -288,7 +288,7 @@ impl Playout {
 
     /// The start of the covers' URLs in titles. Without a domain, they are only paths.
     fn base_url(&self) -> String {
-        autoradio_placement::balance::cluster_url(&self.0.ctx.view.now()).unwrap_or_default()
+        autoradio_placement::routing::balance::cluster_url(&self.0.ctx.view.now()).unwrap_or_default()
     }
 }
 

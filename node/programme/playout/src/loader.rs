@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use autoradio_files::{Locked, Notice};
 use autoradio_machine::MountName;
-use autoradio_placement::music;
+use autoradio_placement::failover::music;
 use autoradio_runtime::aligned;
 use autoradio_stream::problems::Scope;
 

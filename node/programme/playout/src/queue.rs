@@ -6,7 +6,7 @@ use autoradio_machine::{
     MountName, OriginKind,
     library::{Library, ListenerRequest, PlaylistName, QueueEdits, TrackId},
 };
-use autoradio_placement::{music::keepers, song::TrackPlay};
+use autoradio_placement::{failover::music::keepers, reports::song::TrackPlay};
 use autoradio_proto::admin::{ListenerRequestInfo, PinInfo, QueueEntry, QueueReply};
 use autoradio_runtime::aligned;
 use autoradio_text::Title;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
-use autoradio_placement::music::keepers;
+use autoradio_placement::failover::music::keepers;
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::{Mounts, changes};
 use tokio::time::Instant;

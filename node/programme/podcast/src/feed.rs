@@ -6,7 +6,7 @@ use autoradio_machine::{
     library::{Episode, PublicEpisode},
     show::Show,
 };
-use autoradio_placement::{
+use autoradio_placement::mounts::{
     stream_info,
     visibility::{is_hidden, is_protected},
 };

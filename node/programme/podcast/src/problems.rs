@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use autoradio_placement::visibility::{is_hidden, is_protected};
+use autoradio_placement::mounts::visibility::{is_hidden, is_protected};
 
 use crate::{Artwork, Feed, Image};
 

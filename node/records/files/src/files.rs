@@ -11,7 +11,7 @@ use std::{
 
 use autoradio_archive::Archives;
 use autoradio_machine::NodeId;
-use autoradio_placement::{data_copies::FileCopies, eligibility::is_alive};
+use autoradio_placement::{nodes::eligibility::is_alive, status::data_copies::FileCopies};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};

@@ -10,7 +10,7 @@ use std::{
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_placement::{ClusterView, eligibility::is_alive};
+use autoradio_placement::{ClusterView, nodes::eligibility::is_alive};
 use autoradio_proto::peer::{
     FileHolding, RecordingDays, RecordingMountSummary, RecordingRead, RecordingReply, RecordingRequest,
     recording_request::What,

@@ -10,7 +10,7 @@ use autoradio_files::{
 };
 use autoradio_history_db::WriterState;
 use autoradio_machine::NodeId;
-use autoradio_placement::{data_copies::HISTORY, history::HistoryRole};
+use autoradio_placement::{reports::history::HistoryRole, status::data_copies::HISTORY};
 use autoradio_text::duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use autoradio_archive::{Archive, ArchiveError, Archives};
 use autoradio_files::Notice;
 use autoradio_history_db::{self as db, By, MAX_STATS_ROWS, Reader, Selection, StatsRow};
-use autoradio_placement::{history::HistoryRole, settings::ArchiveSettings};
+use autoradio_placement::{reports::history::HistoryRole, settings::ArchiveSettings};
 use autoradio_runtime::aligned;
 use flate2::{Compression, write::GzEncoder};
 use jiff::{Timestamp, tz::TimeZone};

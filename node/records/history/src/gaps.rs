@@ -5,7 +5,7 @@ use std::{fs, io, path::Path, time::Duration};
 use autoradio_files::{DataError, data::Gap};
 use autoradio_history_db::{self as db, Reader, Selection};
 use autoradio_machine::hex_id;
-use autoradio_placement::data_copies::HISTORY;
+use autoradio_placement::status::data_copies::HISTORY;
 use autoradio_runtime::aligned;
 use tokio::{task::spawn_blocking, time::timeout};
 

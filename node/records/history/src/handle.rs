@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_files::data::Dataset;
 use autoradio_machine::MountName;
-use autoradio_placement::history::HistoryLoad;
+use autoradio_placement::reports::history::HistoryLoad;
 use autoradio_proto::{
     admin::{
         CalendarReply, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest,

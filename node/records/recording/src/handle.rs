@@ -8,7 +8,7 @@ use std::{
 use autoradio_files::{Context, File, Files, Kind, Locked, data::Dataset};
 use autoradio_machine::MountName;
 use autoradio_media::MountLog;
-use autoradio_placement::data_copies::FileCopies;
+use autoradio_placement::status::data_copies::FileCopies;
 use autoradio_proto::{
     admin::ListRecordingsReply,
     peer::{RecordingReply, RecordingRequest, recording_request::What},

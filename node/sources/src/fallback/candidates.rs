@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, Claim, FileName, Mount, MountName, SharedMap};
-use autoradio_placement::fallback::is_programme;
+use autoradio_placement::failover::fallback::is_programme;
 use autoradio_stream::mount_index::{Dependents, Mounts, changes};
 
 /// An index of the mounts that have a fallback.

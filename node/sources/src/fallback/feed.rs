@@ -7,7 +7,7 @@ use autoradio_media::{
     Cut, Format, Silence,
     playout::{TOLERANCE_US, duration},
 };
-use autoradio_placement::fallback::has_audio_for;
+use autoradio_placement::failover::fallback::has_audio_for;
 use autoradio_playout::{Item, Player, ShowPart};
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, origin::SenderProgress};

@@ -7,7 +7,7 @@ use autoradio_media::{
     Cut, Format, Silence,
     playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
 };
-use autoradio_placement::{deadline::CHECK_INTERVAL, fallback::has_ready_source};
+use autoradio_placement::{deadline::CHECK_INTERVAL, failover::fallback::has_ready_source};
 use autoradio_stream::{GapFiller, logs::LiveMount};
 use tokio::time::timeout;
 

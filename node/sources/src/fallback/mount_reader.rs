@@ -7,7 +7,7 @@ use autoradio_media::{
     Container, Cut, Format, Frame, FrameKind, MountLog, Position, Progress,
     playout::{TOLERANCE_US, duration, micros},
 };
-use autoradio_placement::{deadline::Deadline, fallback::will_resume, seeded_hash::mix};
+use autoradio_placement::{deadline::Deadline, failover::fallback::will_resume, seeded_hash::mix};
 use autoradio_stream::{
     logs::{ListenerHandle, LiveMount},
     origin::SenderProgress,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Claim, FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin, OriginKind};
 use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, micros};
-use autoradio_placement::{deadline::REVIEW_INTERVAL, fallback::has_audio_for};
+use autoradio_placement::{deadline::REVIEW_INTERVAL, failover::fallback::has_audio_for};
 use autoradio_playout::ShowPart;
 use autoradio_runtime::backoff::jittered;
 use autoradio_runtime::watched::WatchReceiverExt;

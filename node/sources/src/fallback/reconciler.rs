@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, REVIEW_INTERVAL, request_time},
-    fallback,
+    failover::fallback,
 };
 use autoradio_runtime::aligned;
 use autoradio_stream::origin::Claims;

@@ -11,7 +11,7 @@ use std::{
 
 use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Rendition, Value};
 use autoradio_media::Format;
-use autoradio_placement::fallback;
+use autoradio_placement::failover::fallback;
 use autoradio_runtime::backoff::Backoff;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;

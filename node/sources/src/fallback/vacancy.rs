@@ -9,8 +9,8 @@ use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{
     ClusterView,
     deadline::{Deadline, FRAME_INTERVAL_MAX, request_time},
-    eligibility::can_supply,
-    fallback,
+    failover::fallback,
+    nodes::eligibility::can_supply,
 };
 use autoradio_stream::logs::LiveMount;
 

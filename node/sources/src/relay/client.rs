@@ -16,7 +16,7 @@ use autoradio_icy::{
     charset,
     response::{ResponseHead, authorization},
 };
-use autoradio_placement::relay_address::AddressError;
+use autoradio_placement::routing::relay_address::AddressError;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use http_body_util::BodyDataStream;

@@ -1,7 +1,7 @@
 //! Tests the relay's HTTP client against mock upstream servers.
 
 use async_compression::tokio::bufread::{DeflateEncoder, GzipEncoder, ZlibEncoder};
-use autoradio_placement::relay_address::AddressError;
+use autoradio_placement::routing::relay_address::AddressError;
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncReadExt};
 

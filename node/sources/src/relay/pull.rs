@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
-use autoradio_placement::relay_address::check_destination;
+use autoradio_placement::routing::relay_address::check_destination;
 use autoradio_runtime::backoff::{Backoff, jittered};
 use autoradio_stream::{
     Context,

@@ -6,8 +6,8 @@ use autoradio_machine::{Catalog, MountName, NodeId, Origin, OriginKind};
 use autoradio_placement::{
     ClusterView,
     deadline::CHECK_INTERVAL,
-    eligibility::is_alive,
-    fallback::{has_ready_source, is_received},
+    failover::fallback::{has_ready_source, is_received},
+    nodes::eligibility::is_alive,
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
 use tokio::{

@@ -12,9 +12,9 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    eligibility::{can_supply, eligibility, has_fresh_report, is_alive},
+    failover::task_assignment,
+    nodes::eligibility::{can_supply, eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
-    task_assignment,
 };
 
 pub use body::{BodyKind, Coding, MAGIC_BYTES, classify, coding, decode_text, describe_text};

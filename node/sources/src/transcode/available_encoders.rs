@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::Codec;
-use autoradio_placement::{deadline::CHECK_INTERVAL, transcode::TranscoderLoad};
+use autoradio_placement::{deadline::CHECK_INTERVAL, failover::transcode::TranscoderLoad};
 use autoradio_runtime::child::Ffmpeg;
 use tokio::{
     io::AsyncReadExt,

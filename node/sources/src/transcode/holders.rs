@@ -10,9 +10,8 @@ use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, SENDING_WITHIN, millis},
-    eligibility::has_fresh_report,
-    takeover::HolderResponse,
-    transcode::is_gone,
+    failover::{takeover::HolderResponse, transcode::is_gone},
+    nodes::eligibility::has_fresh_report,
 };
 use autoradio_stream::origin::Claims;
 use tokio::task::JoinSet;

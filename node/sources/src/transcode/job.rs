@@ -13,7 +13,7 @@ use std::{
 use autoradio_machine::{Catalog, MountName, Transcode};
 use autoradio_placement::{
     deadline::POLL_INTERVAL,
-    transcode::{Job, Lease, Vacancy, lease},
+    failover::transcode::{Job, Lease, Vacancy, lease},
 };
 use autoradio_stream::ingest::Ingest;
 use tokio::time::{sleep, timeout};

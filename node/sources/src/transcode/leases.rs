@@ -8,7 +8,7 @@ use autoradio_machine::{
 };
 use autoradio_placement::{
     deadline::{STORE_TIMEOUT, request_time},
-    transcode::{Vacancy, provisional_revision},
+    failover::transcode::{Vacancy, provisional_revision},
 };
 use tokio::time::{sleep, timeout};
 

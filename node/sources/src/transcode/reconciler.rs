@@ -11,7 +11,7 @@ use autoradio_machine::{Catalog, MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
     deadline::POLL_INTERVAL,
-    transcode::{Vacancy, claim_delay, vacancies},
+    failover::transcode::{Vacancy, claim_delay, vacancies},
 };
 use autoradio_stream::{
     ingest::Ingest,

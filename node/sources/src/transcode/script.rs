@@ -5,7 +5,7 @@ use std::{fmt::Write, net::SocketAddr};
 
 use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Codec, MountName, StereoMode, Transcode};
-use autoradio_placement::transcode::Job;
+use autoradio_placement::failover::transcode::Job;
 
 use super::{
     encoder_settings::{RateControl, channels, content_type, rate_control, rate_hz},

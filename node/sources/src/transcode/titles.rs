@@ -4,7 +4,7 @@
 use crate::Context;
 use autoradio_machine::OriginKind;
 use autoradio_media::MountLog;
-use autoradio_placement::transcode::Job;
+use autoradio_placement::failover::transcode::Job;
 use autoradio_stream::logs::LiveMount;
 
 /// Copies the source mount's title to each output that has a different title.

@@ -14,7 +14,7 @@ use std::{
 use autoradio_icy::head::RequestHead;
 use autoradio_machine::MountName;
 use autoradio_media::Position;
-use autoradio_placement::transcode::TranscoderLoad;
+use autoradio_placement::failover::transcode::TranscoderLoad;
 use autoradio_runtime::child::Password;
 use autoradio_stream::origin::TRANSCODER_BURST;
 use tokio_util::sync::CancellationToken;

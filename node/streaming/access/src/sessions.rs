@@ -12,7 +12,7 @@ use std::{
 
 use autoradio_cluster::{peer::Lane, trust::now_ms};
 use autoradio_machine::NodeId;
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_proto::peer::{ListenersRequest, SharedSession, SharedSessions, listeners_request::Action};
 use autoradio_runtime::{
     aligned,

@@ -11,10 +11,12 @@ use autoradio_icy::{paths::url_path, response_heads::bitrate_kbit_per_s};
 use autoradio_machine::MountName;
 use autoradio_placement::{
     ClusterView,
-    balance::cluster_url,
-    log_holders::LogHolders,
-    stream_info::{self, or_placeholder},
-    visibility::is_public,
+    mounts::{
+        stream_info::{self, or_placeholder},
+        visibility::is_public,
+    },
+    replication::log_holders::LogHolders,
+    routing::balance::cluster_url,
 };
 use serde::{Deserialize, Serialize};
 

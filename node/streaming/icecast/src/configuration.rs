@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::buffer_size::is_high_rate;
-use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
+use autoradio_placement::{ClusterView, failover::fallback, settings::ClusterSettings};
 use autoradio_runtime::address::reachable;
 use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::{task::spawn_blocking, time::sleep};

@@ -16,7 +16,10 @@ use autoradio_icy::{
 };
 use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_media::buffer_size::is_high_rate;
-use autoradio_placement::{seeded_hash::hash, stream_info, visibility};
+use autoradio_placement::{
+    mounts::{stream_info, visibility},
+    seeded_hash::hash,
+};
 use quick_xml::{
     Writer,
     events::{BytesComment, BytesDecl, BytesEnd, BytesStart, BytesText, Event},

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_machine::{Mount, MountName, SharedMap};
-use autoradio_placement::extra_ports::WantedPorts;
+use autoradio_placement::routing::extra_ports::WantedPorts;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

@@ -8,7 +8,7 @@ use std::{
 use autoradio_cluster::view::ViewHandle;
 use autoradio_machine::MountName;
 use autoradio_media::{Change, Container, FrameKind, Position};
-use autoradio_placement::{fallback, stream_info};
+use autoradio_placement::{failover::fallback, mounts::stream_info};
 use autoradio_stream::logs::{LiveMount, MountLogs};
 use autoradio_text::Title;
 use bytes::Bytes;

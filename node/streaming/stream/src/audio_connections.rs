@@ -11,7 +11,7 @@ use std::{
 
 use autoradio_cluster::peer::{Client, PeerError, Peers};
 use autoradio_machine::NodeId;
-use autoradio_placement::{ClusterView, audio_budget, link};
+use autoradio_placement::{ClusterView, nodes::link, replication::audio_budget};
 use tracing_mutex::stdsync::Mutex;
 
 /// The pool of audio connections, by peer. A connection closes when its last stream ends. Clones share the pool.

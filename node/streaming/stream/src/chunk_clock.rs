@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_media::Position;
-use autoradio_placement::fallback;
+use autoradio_placement::failover::fallback;
 use autoradio_runtime::aligned;
 use imbl::ordmap::DiffItem;
 use tokio::time::{Instant, sleep_until};

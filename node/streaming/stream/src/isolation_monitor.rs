@@ -1,5 +1,5 @@
 //! Finds the mounts that receive no audio while this node has no majority. The rules are in
-//! `autoradio_placement::isolation`.
+//! `autoradio_placement::failover::isolation`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,7 @@ use autoradio_machine::MountName;
 use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::{
     deadline::REVIEW_INTERVAL,
-    isolation::{ISOLATED_AFTER, LocalMountState, is_starved},
+    failover::isolation::{ISOLATED_AFTER, LocalMountState, is_starved},
 };
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use tokio_util::sync::CancellationToken;

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_icy::head::bounded_text;
 use autoradio_machine::{Catalog, MountName};
-use autoradio_placement::rejected_sources::RejectedSource;
+use autoradio_placement::status::rejected_sources::RejectedSource;
 
 /// How long `radioctl status` shows why a source or a relay failed. An operator needs time to check.
 pub(crate) const REFUSAL_TTL: Duration = Duration::from_secs(300);

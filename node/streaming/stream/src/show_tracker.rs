@@ -1,6 +1,8 @@
 //! Updates this node's record of each mount's current broadcast (its "show"), using claims and load reports.
 
-use autoradio_placement::{deadline::REVIEW_INTERVAL, log_holders::LogHolders, playing::ChangeTracker};
+use autoradio_placement::{
+    deadline::REVIEW_INTERVAL, replication::log_holders::LogHolders, status::playing::ChangeTracker,
+};
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use tokio_util::sync::CancellationToken;
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{Command, LeaseId, Machine};
-use autoradio_placement::leases::LeaseTracker;
+use autoradio_placement::nodes::leases::LeaseTracker;
 use autoradio_store::ConsensusError;
 use tokio::time::sleep;
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_placement::membership::{RaftMembership, Step, next_step};
+use autoradio_placement::nodes::membership::{RaftMembership, Step, next_step};
 use autoradio_store::ConsensusError;
 use tokio::time::{Instant, sleep};
 

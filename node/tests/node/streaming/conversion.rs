@@ -5,7 +5,7 @@ use autoradio_media::{
     Cut, EpochSource, FormatTracker, FrameKind, Parser,
     icy::{IcyExtractor, Part},
 };
-use autoradio_placement::epoch;
+use autoradio_placement::failover::epoch;
 use autoradio_proto::admin::{CreateDjRequest, DjInfo};
 use bytes::BytesMut;
 use futures_util::future::join_all;

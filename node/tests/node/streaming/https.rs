@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_cluster::tls::{TlsFiles, provider};
 use autoradio_machine::Setting;
-use autoradio_placement::health::health;
+use autoradio_placement::status::health::health;
 use bytes::Bytes;
 use hyper::Request;
 use rustls::{

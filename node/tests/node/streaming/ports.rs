@@ -4,7 +4,7 @@ use std::fs;
 
 use autoradio_icecast::rules::config_marker;
 use autoradio_node::config::ProgramMode;
-use autoradio_placement::{health::health, rejected_sources};
+use autoradio_placement::status::{health::health, rejected_sources};
 use autoradio_proto::admin::{AddBansRequest, BanInfo, SetSettingRequest};
 use tokio::{
     net::{TcpListener, TcpSocket},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::MountName;
-use autoradio_placement::fallback::has_waiting_source;
+use autoradio_placement::failover::fallback::has_waiting_source;
 use autoradio_proto::admin::{CreateDjRequest, DjInfo, EditDjRequest};
 use jiff::{Timestamp, tz::TimeZone};
 use tokio::task::JoinHandle;

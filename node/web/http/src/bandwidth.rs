@@ -1,4 +1,4 @@
-//! Reservations of this node's bandwidth. The arithmetic is in [`autoradio_placement::bandwidth`].
+//! Reservations of this node's bandwidth. The arithmetic is in [`autoradio_placement::nodes::bandwidth`].
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use autoradio_machine::MountName;
 use autoradio_media::MountLog;
 use autoradio_placement::{
     ClusterView, MountLoad,
-    bandwidth::{Ledger, Limit, Room, listener_bytes_per_s, reported_bits_per_s, with_overhead},
+    nodes::bandwidth::{Ledger, Limit, Room, listener_bytes_per_s, reported_bits_per_s, with_overhead},
 };
 use autoradio_stream::logs::{Burst, MountLogs};
 use tokio::time::Instant;

@@ -4,13 +4,17 @@ use autoradio_description::StreamDescription;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
-    eligibility::{eligibility, is_alive},
-    health::{HealthStatus, public_health, without_majority},
     label::{compare_names, node_label, sorted_labels},
-    log_holders::LogHolders,
-    playing::{Playing, playing},
-    reach::{BlockedPort, find_blocked},
-    visibility::{is_hidden, is_protected, is_public, public_problems},
+    mounts::visibility::{is_hidden, is_protected, is_public, public_problems},
+    nodes::{
+        eligibility::{eligibility, is_alive},
+        reach::{BlockedPort, find_blocked},
+    },
+    replication::log_holders::LogHolders,
+    status::{
+        health::{HealthStatus, public_health, without_majority},
+        playing::{Playing, playing},
+    },
 };
 use autoradio_text::Title;
 use serde::Serialize;

@@ -9,8 +9,8 @@ use autoradio_cluster::{
 };
 use autoradio_machine::{Level, Machine};
 use autoradio_placement::{
-    host::node_host,
-    https::{HttpsLoad, Lifetime},
+    nodes::host::node_host,
+    status::https::{HttpsLoad, Lifetime},
 };
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use autoradio_cluster::tls::CertificateBundle;
-use autoradio_placement::https::Lifetime;
+use autoradio_placement::status::https::Lifetime;
 use instant_acme::CertificateIdentifier;
 use rustls::pki_types::Der;
 use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificate};

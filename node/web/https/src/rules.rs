@@ -3,7 +3,7 @@
 //! Let's Encrypt allows five failed validations per hour, and pauses a name that keeps failing more than once a day.
 //! It issues five certificates per week for the same names. The delays here stay within those limits.
 
-use autoradio_placement::https::Lifetime;
+use autoradio_placement::status::https::Lifetime;
 use serde::{Deserialize, Serialize};
 
 const HOUR_S: i64 = 60 * 60;

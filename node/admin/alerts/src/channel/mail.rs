@@ -3,7 +3,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use autoradio_machine::Alert;
-use autoradio_placement::{ClusterView, host::node_host};
+use autoradio_placement::{ClusterView, nodes::host::node_host};
 use autoradio_text::{InvalidValue, invalid, redact::HIDDEN};
 use lettre::{
     AsyncSmtpTransport, AsyncTransport, Tokio1Executor,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use autoradio_machine::{Alert, Condition};
 use autoradio_placement::{
     ClusterView,
-    health::without_majority,
     label::node_label,
-    ledger::{Incident, Stage},
+    reports::ledger::{Incident, Stage},
+    status::health::without_majority,
 };
 use autoradio_text::{duration, redact, sanitize};
 use jiff::{Timestamp, tz::TimeZone};

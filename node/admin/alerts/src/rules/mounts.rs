@@ -6,12 +6,11 @@ use autoradio_events::history::NoteKind;
 use autoradio_machine::{Condition, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
-    eligibility::is_alive,
-    fallback::has_ready_source,
+    failover::{fallback::has_ready_source, music},
     label::node_label,
-    log_holders::LogHolders,
-    music,
-    playing::{Kind, Playing, playing},
+    nodes::eligibility::is_alive,
+    replication::log_holders::LogHolders,
+    status::playing::{Kind, Playing, playing},
 };
 use autoradio_text::duration::HOUR_MS;
 use autoradio_timetable::{Airtime, DjTimes, on_air};

@@ -2,8 +2,11 @@
 
 use autoradio_machine::{Condition, NodeId, hex_id};
 use autoradio_placement::{
-    ClusterView, DiskLoad, Load, data_copies::data_copies, eligibility::is_alive, history::HistoryRole,
-    label::node_label, missing_audio::MissingAudio, reach::is_up,
+    ClusterView, DiskLoad, Load,
+    label::node_label,
+    nodes::{eligibility::is_alive, reach::is_up},
+    reports::history::HistoryRole,
+    status::{data_copies::data_copies, missing_audio::MissingAudio},
 };
 use autoradio_text::{duration::DAY_MS, size};
 

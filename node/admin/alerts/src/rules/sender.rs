@@ -1,7 +1,11 @@
 //! Chooses the node that sends an alert's messages. This needs no majority.
 
 use autoradio_machine::{Alert, Channel, NodeId};
-use autoradio_placement::{ClusterView, Load, eligibility::is_alive, ledger::Delivery, reach::is_up};
+use autoradio_placement::{
+    ClusterView, Load,
+    nodes::{eligibility::is_alive, reach::is_up},
+    reports::ledger::Delivery,
+};
 
 /// How long a node must have been the sender before it sends. Within this time, the previous sender notices the change,
 /// and its last message shows in its load report.

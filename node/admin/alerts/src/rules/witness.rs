@@ -9,9 +9,11 @@ use autoradio_events::history::NoteKind;
 use autoradio_machine::{Condition, Level, MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    eligibility::is_alive,
-    history::HistoryRole,
-    ledger::{Ledger, Stage},
+    nodes::eligibility::is_alive,
+    reports::{
+        history::HistoryRole,
+        ledger::{Ledger, Stage},
+    },
 };
 
 use super::{

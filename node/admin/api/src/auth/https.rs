@@ -2,7 +2,7 @@
 
 use autoradio_admin::Context;
 use autoradio_icy::{forwarded::Client, head::RequestHead};
-use autoradio_placement::extra_ports::base_url_for;
+use autoradio_placement::routing::extra_ports::base_url_for;
 use axum::http::uri::Authority;
 
 use super::rules::{Unencrypted, check_encryption};

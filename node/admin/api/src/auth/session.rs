@@ -11,7 +11,7 @@ use autoradio_admin::{
     logins::{self, Login},
 };
 use autoradio_icy::forwarded::Client;
-use autoradio_placement::extra_ports::base_url_for;
+use autoradio_placement::routing::extra_ports::base_url_for;
 use axum::{
     Extension,
     extract::State,

@@ -3,7 +3,7 @@
 use std::{ops::Deref, sync::Arc, time::Duration};
 
 use autoradio_admin::{AdminService, Context, NodeHandle};
-use autoradio_placement::health::without_majority;
+use autoradio_placement::status::health::without_majority;
 use axum::{extract::FromRef, http::StatusCode};
 
 use super::Problem;

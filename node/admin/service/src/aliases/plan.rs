@@ -7,7 +7,7 @@ use autoradio_machine::{
     Catalog, MountName, UniqueId,
     alias::{self, Address, Alias, Kind},
 };
-use autoradio_placement::{ClusterView, alias::problem, extra_ports::check_alias_port};
+use autoradio_placement::{ClusterView, mounts::alias::problem, routing::extra_ports::check_alias_port};
 use autoradio_proto::{
     admin::{AliasInfo, AliasSettings, EditAliasRequest, PutAliasesRequest},
     failure,

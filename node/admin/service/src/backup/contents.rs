@@ -7,7 +7,7 @@ use autoradio_machine::{
     bin::{Item, MountItem},
     dns,
 };
-use autoradio_placement::aac_sibling::is_sibling;
+use autoradio_placement::mounts::aac_sibling::is_sibling;
 use bytes::Bytes;
 use tonic::Status;
 

@@ -4,7 +4,7 @@ use autoradio_cluster::trust;
 use autoradio_etcd::backup;
 use autoradio_files::data::Gap;
 use autoradio_machine::{Command, DeleteRequest, Machine, Setting, hex_id};
-use autoradio_placement::data_copies::HISTORY;
+use autoradio_placement::status::data_copies::HISTORY;
 use autoradio_proto::{failure, keep::RestoreReply};
 use autoradio_recording::Recordings;
 use autoradio_text::shell;

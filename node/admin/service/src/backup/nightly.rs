@@ -8,7 +8,7 @@ use autoradio_files::{
     data::{LastBackup, Progress},
 };
 use autoradio_machine::NodeId;
-use autoradio_placement::{ClusterView, eligibility::is_alive, settings::ArchiveSettings};
+use autoradio_placement::{ClusterView, nodes::eligibility::is_alive, settings::ArchiveSettings};
 use autoradio_runtime::{aligned, backoff::Backoff};
 use autoradio_stream::problems::Problems;
 use autoradio_text::duration::DAY_MS;

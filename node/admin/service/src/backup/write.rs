@@ -9,7 +9,7 @@ use autoradio_files::{
 };
 use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Catalog, KeptRuns, Machine};
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_proto::keep::TransferResult;
 use autoradio_text::Action;
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 use std::{net::IpAddr, ops::Range};
 
 use autoradio_machine::MountName;
-use autoradio_placement::log_holders::LogHolders;
+use autoradio_placement::replication::log_holders::LogHolders;
 use autoradio_proto::{
     admin::{BroadcastInfo, DjInfo, ListTracksReply, ListTracksRequest, RecordedShow, TrackInfo},
     failure,

@@ -4,7 +4,7 @@ use autoradio_machine::{
     Catalog, MountName, UniqueId,
     library::{Download, LibraryWrite, Track},
 };
-use autoradio_placement::relay_address::check_url;
+use autoradio_placement::routing::relay_address::check_url;
 use autoradio_proto::{admin::DownloadSettings, failure};
 use autoradio_text::{InvalidValue, invalid, unicode};
 use jiff::civil::date;

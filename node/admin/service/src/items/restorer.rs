@@ -11,7 +11,7 @@ use autoradio_machine::{
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
     library::{Download, Library, LibraryWrite, Track},
 };
-use autoradio_placement::{ClusterView, alias};
+use autoradio_placement::{ClusterView, mounts::alias};
 use autoradio_proto::admin::PutFileRequest;
 use tokio::{runtime::Handle, task::spawn_blocking};
 use tonic::{Code, Status};

@@ -6,7 +6,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_files::data::LastBackup;
 use autoradio_library::{NeededAudio, needed_audio};
 use autoradio_machine::Catalog;
-use autoradio_placement::{data_copies::FILE_COPIES, eligibility::is_alive, label::sorted_labels};
+use autoradio_placement::{label::sorted_labels, nodes::eligibility::is_alive, status::data_copies::FILE_COPIES};
 use autoradio_proto::{
     admin::{CheckCopiesReply, ListMissingReply, TRACKS_PER_CALL_MAX},
     failure,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Catalog, Command, ListWrite, ListenerAccount, MD5_PREFIX, MountName};
-use autoradio_placement::aac_sibling::is_sibling;
+use autoradio_placement::mounts::aac_sibling::is_sibling;
 use autoradio_proto::{
     admin::{
         AddListenersReply, AddedListener, LISTENER_PASSWORDS_MAX, ListListenersReply, ListenerInfo, NewListener,

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use autoradio_placement::extra_ports::base_url_for;
+use autoradio_placement::routing::extra_ports::base_url_for;
 use autoradio_proto::failure;
 use tokio::time::timeout;
 use tonic::Status;

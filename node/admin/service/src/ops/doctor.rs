@@ -6,9 +6,9 @@ use autoradio_cluster::trust::now_ms;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
-    doctor::{Diagnostics, DiagnosticsResult, check_authentication, diagnose},
-    eligibility::is_alive,
     label::node_label,
+    nodes::eligibility::is_alive,
+    status::doctor::{Diagnostics, DiagnosticsResult, check_authentication, diagnose},
 };
 use autoradio_proto::{
     admin::{DoctorReply, LinkInfo},

@@ -6,7 +6,7 @@ use autoradio_machine::{
     Alert, Catalog, Mount, MountName,
     library::{Download, Playlist, PlaylistName, TrackId},
 };
-use autoradio_placement::aac_sibling::is_sibling;
+use autoradio_placement::mounts::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
     ApplyMountsRequest, PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs,
     WantedDownload, WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,

@@ -2,7 +2,7 @@
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Catalog, MountName, Op, PutRequest, TxnRequest};
-use autoradio_placement::{label::node_label, ledger::Delivery};
+use autoradio_placement::{label::node_label, reports::ledger::Delivery};
 use autoradio_proto::admin::DeliveryInfo;
 use bytes::Bytes;
 use tonic::Status;

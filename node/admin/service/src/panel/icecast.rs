@@ -3,7 +3,7 @@
 use autoradio_cluster::caller::Requester;
 use autoradio_http::panel::rules::icecast;
 use autoradio_machine::{MountName, Right};
-use autoradio_placement::{fallback, visibility::is_hidden};
+use autoradio_placement::{failover::fallback, mounts::visibility::is_hidden};
 use autoradio_proto::{failure, peer::listeners_request::Action};
 use tonic::{Code, Status};
 

@@ -16,7 +16,7 @@ use autoradio_http::{
 };
 use autoradio_icy::{forwarded::Client, head::RequestHead, route::table::panel_paths, xml::Format};
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, log_holders::LogHolders};
+use autoradio_placement::{ClusterView, replication::log_holders::LogHolders};
 use autoradio_proto::failure;
 use axum::{
     Extension, Router,

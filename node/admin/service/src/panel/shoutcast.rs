@@ -3,7 +3,7 @@
 use autoradio_http::panel::rules::shoutcast;
 use autoradio_icy::xml::XML;
 use autoradio_machine::MountName;
-use autoradio_placement::{alias, visibility::is_hidden};
+use autoradio_placement::mounts::{alias, visibility::is_hidden};
 use autoradio_proto::failure;
 use tonic::{Code, Status};
 

@@ -1,7 +1,7 @@
 //! Requests a backup to the place of the nightly one, and restores from it. `backup/nightly.rs` runs the long work.
 
 use autoradio_cluster::caller::Requester;
-use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label};
+use autoradio_placement::{ClusterView, label::node_label, nodes::eligibility::is_alive};
 use autoradio_proto::{admin::ItemInfo, failure, keep::BackupRun};
 use tonic::Status;
 

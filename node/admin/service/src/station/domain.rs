@@ -6,9 +6,9 @@ use autoradio_cluster::caller::Requester;
 use autoradio_dns::lookup;
 use autoradio_placement::{
     ClusterView,
-    doctor::{Delegation, Finding, check_delegation},
-    host::nameservers,
-    zone::addresses,
+    nodes::host::nameservers,
+    routing::zone::addresses,
+    status::doctor::{Delegation, Finding, check_delegation},
 };
 use autoradio_proto::admin::FindingInfo;
 use autoradio_runtime::input;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_cluster::{caller::Requester, trust::TlsMode};
 use autoradio_files::data::Progress;
 use autoradio_machine::{Catalog, Command, MemberUpdate, NodeId};
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use autoradio_text::shell;
 use futures_util::future::BoxFuture;

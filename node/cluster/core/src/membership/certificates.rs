@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_placement::host::matches_host;
+use autoradio_placement::nodes::host::matches_host;
 use autoradio_proto::peer::{
     CertifyReply, CertifyRequest, CertifyServerRequest, HandOverReply, HandOverRequest, SealingKeyReply,
     SealingKeyRequest,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{Load, load_change::LoadChange};
+use autoradio_placement::{Load, reports::load_change::LoadChange};
 use autoradio_proto::peer::{LoadReport, ReportReply};
 use bytes::Bytes;
 use tokio_stream::Stream;

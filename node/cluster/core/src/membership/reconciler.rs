@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{Command, NodeId, hex_id};
-use autoradio_placement::{
+use autoradio_placement::nodes::{
     membership::{RaftMembership, Step, next_step},
     reach::better_leader,
 };

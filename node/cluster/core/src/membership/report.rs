@@ -11,7 +11,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{Load, reach::ConnectFailure};
+use autoradio_placement::{Load, nodes::reach::ConnectFailure};
 use autoradio_proto::peer::{LoadReport, ReportReply};
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_runtime::{backoff::Backoff, supervisor::Supervisor};

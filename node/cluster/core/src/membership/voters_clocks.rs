@@ -7,8 +7,11 @@ use std::{
 
 use autoradio_machine::{NodeId, hex_id};
 use autoradio_placement::{
-    ClusterView, clocks,
-    running_time::{RunningTime, StepBackFilter},
+    ClusterView,
+    nodes::{
+        clocks,
+        running_time::{RunningTime, StepBackFilter},
+    },
 };
 use autoradio_proto::peer::{ClockRequest, join_client::JoinClient};
 use autoradio_runtime::backoff::Backoff;

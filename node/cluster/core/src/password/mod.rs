@@ -7,7 +7,7 @@ mod queue;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 
-use autoradio_placement::aac_sibling::NO_PASSWORD;
+use autoradio_placement::mounts::aac_sibling::NO_PASSWORD;
 use autoradio_runtime::connection_limits::LogThrottle;
 use autoradio_text::InvalidValue;
 use tonic::Status;

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
+use autoradio_placement::nodes::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
 use autoradio_text::{InvalidValue, invalid};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;

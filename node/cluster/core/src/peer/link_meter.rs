@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
-use autoradio_placement::link::{Estimator, Link};
+use autoradio_placement::nodes::link::{Estimator, Link};
 use tokio::time::Instant;
 use tracing_mutex::stdsync::Mutex;
 

@@ -9,9 +9,11 @@ use std::{
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     Load, LoadReport,
-    eligibility::LIVENESS_TIMEOUT_MS,
-    load_change::has_urgent_change,
-    reach::{ConnectFailure, ReachabilityReport},
+    nodes::{
+        eligibility::LIVENESS_TIMEOUT_MS,
+        reach::{ConnectFailure, ReachabilityReport},
+    },
+    reports::load_change::has_urgent_change,
 };
 use tokio::sync::watch;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};

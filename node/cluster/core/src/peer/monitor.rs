@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_placement::nodes::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_runtime::tcp_info::tcp_info;
 use tokio::{
     net::TcpStream,

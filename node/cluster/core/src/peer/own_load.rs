@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use autoradio_placement::{Load, load_change::LoadChange};
+use autoradio_placement::{Load, reports::load_change::LoadChange};
 use bytes::Bytes;
 use serde::Serialize;
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, NodeId};
-use autoradio_placement::link::{self, Link};
+use autoradio_placement::nodes::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_store::Identity;

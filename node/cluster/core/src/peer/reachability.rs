@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{
+use autoradio_placement::nodes::{
     link::{self, LOSSY_ROUND_TRIPS},
     reach::{ConnectFailure, FailureKind},
 };

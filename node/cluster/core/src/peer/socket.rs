@@ -2,7 +2,7 @@
 
 use std::{io, time::Duration};
 
-use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_placement::nodes::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_runtime::tcp_info::tcp_info;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;

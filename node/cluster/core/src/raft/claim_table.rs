@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
 use autoradio_placement::{
-    claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
     deadline::POLL_INTERVAL,
-    eligibility::LIVENESS_TIMEOUT_MS,
+    failover::claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
+    nodes::eligibility::LIVENESS_TIMEOUT_MS,
 };
 use autoradio_runtime::{
     aligned,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, ClusterId, Command, LeaseId, LogIndex, Machine, NodeId, Settings};
-use autoradio_placement::{leases::LeaseTracker, settings::ClusterSettings};
+use autoradio_placement::{nodes::leases::LeaseTracker, settings::ClusterSettings};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_store::{Consensus, ConsensusError, DiskSpace, Identity, ProposalResult, RaftStatus};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{LeaseId, LeaseInfo, Machine};
-use autoradio_placement::leases::LeaseTracker;
+use autoradio_placement::nodes::leases::LeaseTracker;
 use autoradio_store::ConsensusError;
 use futures_util::future::BoxFuture;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::link::ROUND_TRIP_MAX;
+use autoradio_placement::nodes::link::ROUND_TRIP_MAX;
 use autoradio_proto::peer::RaftRequest;
 use autoradio_store::{BoxFuture, RpcKind, Transport, TransportError};
 use bytes::Bytes;

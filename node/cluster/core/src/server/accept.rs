@@ -3,7 +3,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_placement::nodes::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{
     accept_errors::AcceptErrorHandler,

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_placement::running_time::RunningTime;
+use autoradio_placement::nodes::running_time::RunningTime;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_store::{Clock, Moment};
 use rustls_pki_types::UnixTime;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_placement::clocks;
+use autoradio_placement::nodes::clocks;
 use serde::{Deserialize, Serialize};
 
 /// A certificate's validity period, in seconds since 1970.

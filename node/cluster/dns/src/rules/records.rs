@@ -1,7 +1,7 @@
 //! Builds hickory's names and record data from the cluster's configuration.
 
 use autoradio_machine::dns::{self, Data};
-use autoradio_placement::{ClusterView, host::nameservers};
+use autoradio_placement::{ClusterView, nodes::host::nameservers};
 use hickory_proto::rr::{
     Name, RData, Record,
     rdata::{CAA, CNAME, HINFO, MX, NS, SOA, SRV, TXT},

@@ -5,7 +5,7 @@
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
-    balance::{WeightedNode, draw},
+    routing::balance::{WeightedNode, draw},
     seeded_hash::Rng,
 };
 

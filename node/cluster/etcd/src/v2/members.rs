@@ -122,8 +122,9 @@ async fn update(context: &Context, text: &str, request: Request) -> Result<(), E
 async fn remove(context: &Context, text: &str, credentials: RequestCredentials) -> Result<(), Error> {
     let requester = credentials.check(context, Access::Root).await?;
     let id = parse(text)?;
-    let checked = autoradio_placement::membership::check_removal(&context.view.with_current_voters(&context.raft), id);
-    if let Err(refused @ autoradio_placement::membership::UnsafeRemoval::Quorum { .. }) = checked {
+    let checked =
+        autoradio_placement::nodes::membership::check_removal(&context.view.with_current_voters(&context.raft), id);
+    if let Err(refused @ autoradio_placement::nodes::membership::UnsafeRemoval::Quorum { .. }) = checked {
         return Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, refused.to_string()));
     }
     (context.release_data)(id).await.map_err(|status| Error::new(StatusCode::CONFLICT, status.message()))?;

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, Origin, SharedMap, Topic, hex_id};
 use autoradio_placement::{
-    ClusterView, eligibility::is_alive, fallback::has_source_within, label::node_label, seeded_hash::mix,
+    ClusterView, failover::fallback::has_source_within, label::node_label, nodes::eligibility::is_alive,
+    seeded_hash::mix,
 };
 use autoradio_text::Title;
 

@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
-    data_copies::FILE_COPIES as COPIES,
     seeded_hash::{hash, mix},
+    status::data_copies::FILE_COPIES as COPIES,
 };
 
 use crate::{Extent, File, layout::Group};

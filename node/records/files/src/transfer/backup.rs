@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 
 use crate::{
     DataError, Extent, File, Files, Kind, ObjectFiles, ObjectStore, Policy,

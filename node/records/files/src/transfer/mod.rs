@@ -8,7 +8,7 @@ mod restore;
 use std::collections::BTreeSet;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_text::size;
 
 use crate::{

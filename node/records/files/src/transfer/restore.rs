@@ -1,6 +1,6 @@
 //! Copies the data that the cluster lacks from a backup to this node. The other nodes' repair tasks then spread it.
 
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 
 use crate::{
     Assembly, DataError, File, Files, Kind, ObjectFiles, ObjectStore, Policy,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_placement::{eligibility::is_alive, settings::ArchiveSettings};
+use autoradio_placement::{nodes::eligibility::is_alive, settings::ArchiveSettings};
 
 use super::ROUND;
 use crate::{

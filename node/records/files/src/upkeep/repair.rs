@@ -11,7 +11,7 @@ use std::{
 };
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{data_copies::FILE_COPIES, eligibility::is_alive};
+use autoradio_placement::{nodes::eligibility::is_alive, status::data_copies::FILE_COPIES};
 use autoradio_proto::peer::recording_request::What;
 use autoradio_text::size;
 

@@ -10,7 +10,7 @@ use autoradio_files::{
 };
 use autoradio_history_db::{self as db, Batch, MIN_PLAY_RETENTION_MS, WriterId};
 use autoradio_machine::NodeId;
-use autoradio_placement::data_copies::HISTORY;
+use autoradio_placement::status::data_copies::HISTORY;
 use autoradio_proto::peer::{
     HistoryRecordsRequest, HistorySealedDays, HistorySealedDaysRequest, history_request::Call, history_restore::Step,
 };

@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_files::Notice;
 use autoradio_machine::NodeId;
-use autoradio_placement::{history::HistoryRole, label::node_label};
+use autoradio_placement::{label::node_label, reports::history::HistoryRole};
 use autoradio_runtime::aligned;
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep};

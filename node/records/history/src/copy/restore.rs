@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_files::{data::Gap, node_name};
 use autoradio_machine::NodeId;
-use autoradio_placement::{data_copies::HISTORY, history::HistoryRole};
+use autoradio_placement::{reports::history::HistoryRole, status::data_copies::HISTORY};
 use autoradio_proto::peer::{HistoryRestore, HistoryRestored, history_request::Call, history_restore::Step};
 use prost::Message;
 use tokio::time::{Instant, sleep};

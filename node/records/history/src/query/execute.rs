@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_history_db::{self as db, Reader};
-use autoradio_placement::{history::HistoryRole, label::node_label};
+use autoradio_placement::{label::node_label, reports::history::HistoryRole};
 use autoradio_proto::{admin::HistoryCoverage, peer::HistoryQuery};
 use futures_util::{FutureExt, StreamExt, future, stream};
 use tokio::time::timeout;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{eligibility::is_alive, history::HistoryRole, label::node_label};
+use autoradio_placement::{label::node_label, nodes::eligibility::is_alive, reports::history::HistoryRole};
 use autoradio_proto::peer::{HistoryQuery, HistoryRequest, history_request::Call};
 use futures_util::{StreamExt, TryStreamExt, future, stream};
 use tokio::time::{sleep, timeout};

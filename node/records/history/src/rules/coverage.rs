@@ -1,6 +1,6 @@
 //! Explains why a result may be incomplete.
 
-use autoradio_placement::history::HistoryRole;
+use autoradio_placement::reports::history::HistoryRole;
 use jiff::{Timestamp, tz::TimeZone};
 
 /// Why the copy lacks a node's newest records.

@@ -5,7 +5,8 @@
 
 use autoradio_machine::NodeId;
 use autoradio_placement::{
-    ClusterView, data_copies::HISTORY_COPIES as REPLICAS, eligibility::is_alive, history::HistoryRole,
+    ClusterView, nodes::eligibility::is_alive, reports::history::HistoryRole,
+    status::data_copies::HISTORY_COPIES as REPLICAS,
 };
 
 /// An unreachable replica is replaced after this time. It exceeds a reboot, because a new copy can be gigabytes.

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use autoradio_history_db::WriterId;
-use autoradio_placement::data_copies::HISTORY;
+use autoradio_placement::status::data_copies::HISTORY;
 
 /// An object in the backup's folder `history`. Its text is its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

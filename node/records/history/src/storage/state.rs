@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use autoradio_files::rules::estimate::Estimate;
 use autoradio_history_db::WriterId;
 use autoradio_machine::NodeId;
-use autoradio_placement::history::{HistoryLoad, HistoryRole};
+use autoradio_placement::reports::history::{HistoryLoad, HistoryRole};
 
 use crate::rules::inventory::Inventory;
 

@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_files::{Notice, rules::deletion::JUMP_MS};
 use autoradio_history_db::{self as db, Batch, MAX_BATCH_RECORDS, Reader, Record, Store, WriterId};
-use autoradio_placement::history::HistoryRole;
+use autoradio_placement::reports::history::HistoryRole;
 use autoradio_proto::peer::{HistoryRestore, HistoryRestored, history_restore::Step};
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;

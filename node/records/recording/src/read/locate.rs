@@ -2,7 +2,7 @@
 
 use autoradio_files::{DataError, Part, data::Gap, node_name, rules::copies::Holder};
 use autoradio_machine::{MountName, Recording};
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_proto::peer::recording_request::What;
 use bytes::Bytes;
 use futures_util::future::join_all;

@@ -12,7 +12,7 @@ use autoradio_files::{
 };
 use autoradio_machine::{MountName, NodeId};
 use autoradio_media::Position;
-use autoradio_placement::{data_copies::FILE_COPIES, eligibility::is_alive};
+use autoradio_placement::{nodes::eligibility::is_alive, status::data_copies::FILE_COPIES};
 use autoradio_runtime::aligned;
 use tokio::{
     task::spawn_blocking,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, eligibility::is_alive, visibility::is_public};
+use autoradio_placement::{ClusterView, mounts::visibility::is_public, nodes::eligibility::is_alive};
 use autoradio_text::{
     Action::{EditMount, SetClusterSetting},
     redact,

@@ -6,8 +6,8 @@ use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
 use autoradio_placement::{
     deadline::{FRAME_INTERVAL_MAX, STORE_TIMEOUT},
-    eligibility::eligibility,
-    takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
+    failover::takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
+    nodes::eligibility::eligibility,
 };
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_text::sanitize;

@@ -3,7 +3,7 @@
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_media::playout::SourceKind;
-use autoradio_placement::takeover::{SOURCE_STALLED_MS, is_same_sender};
+use autoradio_placement::failover::takeover::{SOURCE_STALLED_MS, is_same_sender};
 
 /// The keys of a stream's description that describe the station rather than the encoding.
 const STATION_KEYS: [&str; 5] = ["name", "description", "genre", "url", "public"];

@@ -13,7 +13,7 @@ use autoradio_media::{
     hls::{SEGMENT_S, Segment, playlist},
     playout::micros,
 };
-use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, followers::is_replicated};
+use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, replication::followers::is_replicated};
 use autoradio_runtime::memory_file::MemoryFile;
 use bytes::Bytes;
 use tokio::time::Instant;

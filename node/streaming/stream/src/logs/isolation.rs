@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::MountName;
-use autoradio_placement::isolation::REPORTED_MAX;
+use autoradio_placement::failover::isolation::REPORTED_MAX;
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 

@@ -15,7 +15,7 @@ use autoradio_media::{
     hls::SegmentMark,
     playout::{ListenerClock, PlayerBuffer, TOLERANCE_US, micros},
 };
-use autoradio_placement::{ClusterView, MountLoad, lag};
+use autoradio_placement::{ClusterView, MountLoad, replication::lag};
 use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -484,7 +484,7 @@ impl LiveMount {
             is_leftover: self.copying.is_leftover(),
             has_hls_players: self.feeds.has_window(),
             // `Public::add_songs` fills in the song later.
-            song: autoradio_placement::song::Song::default(),
+            song: autoradio_placement::reports::song::Song::default(),
         }
     }
 }

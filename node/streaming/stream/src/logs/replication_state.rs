@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::{
     ClusterView,
     deadline::millis,
-    readiness::{CatchUp, catch_up},
+    replication::readiness::{CatchUp, catch_up},
 };
 use tracing_mutex::stdsync::Mutex;
 

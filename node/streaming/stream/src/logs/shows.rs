@@ -7,8 +7,8 @@ use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
 use autoradio_placement::{
     MountLoad,
-    playing::ChangeTimes,
     seeded_hash::{hash, mix},
+    status::playing::ChangeTimes,
 };
 use autoradio_runtime::watched::WatchExt;
 use autoradio_text::{redact, sanitize};

@@ -7,12 +7,14 @@ use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origi
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF, WAIT_MAX},
-    eligibility::{LIVENESS_TIMEOUT_MS, can_supply, has_fresh_report},
-    takeover::{
-        Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_reported_priority, by_turn, by_urgency,
-        decide, has_moved, is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
+    failover::{
+        takeover::{
+            Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_reported_priority, by_turn, by_urgency,
+            decide, has_moved, is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
+        },
+        transcode::by_lease,
     },
-    transcode::by_lease,
+    nodes::eligibility::{LIVENESS_TIMEOUT_MS, can_supply, has_fresh_report},
 };
 use autoradio_runtime::{
     backoff::{Backoff, jittered},

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_placement::{deadline::request_time, epoch};
+use autoradio_placement::{deadline::request_time, failover::epoch};
 use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};

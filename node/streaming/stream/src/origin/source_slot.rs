@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::{Claim, Origin};
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, SENDING_WITHIN},
-    takeover::{has_moved, may_be_reconnect, stalled_ms},
+    failover::takeover::{has_moved, may_be_reconnect, stalled_ms},
 };
 use tokio::time::{sleep, timeout};
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, Claim, MountName, Origin};
-use autoradio_placement::{ClusterView, claims::ClaimReport, deadline::REVIEW_INTERVAL, lag};
+use autoradio_placement::{ClusterView, deadline::REVIEW_INTERVAL, failover::claims::ClaimReport, replication::lag};
 use autoradio_runtime::aligned;
 use tokio::task::JoinSet;
 

@@ -7,7 +7,7 @@ use autoradio_media::{
     FLICKS_PER_S, MountLog,
     hls::{SegmentLength, Segmenter},
 };
-use autoradio_placement::{fallback, senders::should_sender_leave};
+use autoradio_placement::failover::{fallback, senders::should_sender_leave};
 
 use crate::{
     context::Context,

@@ -19,10 +19,12 @@ use autoradio_machine::{NodeId, Origin};
 use autoradio_media::{LogEnd, MountLog, Position};
 use autoradio_placement::{
     deadline::{RETRY_BACKOFF, request_time},
-    eligibility::{can_supply, has_fresh_report},
-    lag,
-    link::NEAR_ROUND_TRIP_MAX,
-    takeover::HolderResponse,
+    failover::takeover::HolderResponse,
+    nodes::{
+        eligibility::{can_supply, has_fresh_report},
+        link::NEAR_ROUND_TRIP_MAX,
+    },
+    replication::lag,
 };
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;

@@ -13,9 +13,11 @@ use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
     deadline::{FRAME_INTERVAL_MAX, REVIEW_INTERVAL, millis},
-    eligibility::is_alive,
-    tree::Topology,
-    upstream::{CopyState, Failure, UpstreamChoice},
+    nodes::eligibility::is_alive,
+    replication::{
+        tree::Topology,
+        upstream::{CopyState, Failure, UpstreamChoice},
+    },
 };
 use autoradio_proto::peer::SubscribeRequest;
 use tokio::{

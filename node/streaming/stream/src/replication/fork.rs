@@ -8,7 +8,7 @@ use autoradio_media::{
     CopyEnd, Cut, EpochKind, EpochSource, Format, FrameKind, Position, Resume, Silence, Splicer, hls::Segmenter,
     playout::micros,
 };
-use autoradio_placement::{epoch, fallback::has_waiting_source};
+use autoradio_placement::failover::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
 use tokio::time::{Instant, timeout};
 use tonic::Status;

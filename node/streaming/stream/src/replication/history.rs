@@ -5,7 +5,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
 use autoradio_media::{MountLog, Position};
-use autoradio_placement::{deadline::REVIEW_INTERVAL, lag};
+use autoradio_placement::{deadline::REVIEW_INTERVAL, replication::lag};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
 use tokio::{

@@ -10,7 +10,7 @@ use std::{
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, POLL_INTERVAL, millis},
-    followers::FollowedMounts,
+    replication::followers::FollowedMounts,
 };
 use autoradio_runtime::aligned;
 use futures_util::FutureExt;

@@ -12,8 +12,8 @@ use autoradio_machine::NodeId;
 use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog, Position, playout::Transit};
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, WAIT_MAX},
-    link::{self, LOSSY_ROUND_TRIPS},
-    upstream::can_avoid_hole,
+    nodes::link::{self, LOSSY_ROUND_TRIPS},
+    replication::upstream::can_avoid_hole,
 };
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;

@@ -5,8 +5,10 @@ use std::time::Duration;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     deadline::REVIEW_INTERVAL,
-    eligibility::is_alive,
-    link::{self, LOSSY_ROUND_TRIPS, NEAR_ROUND_TRIP_MAX},
+    nodes::{
+        eligibility::is_alive,
+        link::{self, LOSSY_ROUND_TRIPS, NEAR_ROUND_TRIP_MAX},
+    },
 };
 use autoradio_proto::peer::HeadRequest;
 use futures_util::future::join_all;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use autoradio_events::history::PartGuard;
 use autoradio_machine::{Level, MountName};
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_runtime::aligned;
 use autoradio_timetable::time_zone;
 use tokio::task::spawn_blocking;

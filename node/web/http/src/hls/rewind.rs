@@ -13,7 +13,7 @@ use autoradio_media::hls::{
     Segment,
     playlist::{self, Entry},
 };
-use autoradio_placement::aac_sibling::is_sibling;
+use autoradio_placement::mounts::aac_sibling::is_sibling;
 use autoradio_recording::{RecordedMark, RecordingError, Recordings};
 use autoradio_runtime::{aligned, connection_limits::LogThrottle};
 use bytes::Bytes;

@@ -10,7 +10,7 @@ pub use rewind::{Budgets, Timeline};
 
 use autoradio_icy::paths::{HLS_PLAYLIST, url_path};
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, eligibility::is_alive};
+use autoradio_placement::{ClusterView, nodes::eligibility::is_alive};
 use bytes::Bytes;
 
 /// How long after a node's last report its players may still be failing over. They give up after about this time.

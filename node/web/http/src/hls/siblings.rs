@@ -6,7 +6,7 @@ use std::time::Duration;
 use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, Op, PutRequest, TxnRequest,
 };
-use autoradio_placement::aac_sibling::{self, SiblingChange, sibling_changes};
+use autoradio_placement::mounts::aac_sibling::{self, SiblingChange, sibling_changes};
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
 use bytes::Bytes;

@@ -2,9 +2,9 @@
 
 use autoradio_placement::{
     ClusterView,
-    eligibility::{IneligibleReason, eligibility},
-    isolation,
-    visibility::is_hidden,
+    failover::isolation,
+    mounts::visibility::is_hidden,
+    nodes::eligibility::{IneligibleReason, eligibility},
 };
 use axum::{
     extract::State,

@@ -9,7 +9,11 @@ use std::collections::BTreeMap;
 
 use autoradio_icy::response_heads::bitrate_kbit_per_s;
 use autoradio_machine::{Catalog, Mount, MountName, Origin};
-use autoradio_placement::{ClusterView, log_holders::LogHolders, stream_info, visibility::authenticator};
+use autoradio_placement::{
+    ClusterView,
+    mounts::{stream_info, visibility::authenticator},
+    replication::log_holders::LogHolders,
+};
 
 use crate::status_json::{MountStatus, mount_status};
 

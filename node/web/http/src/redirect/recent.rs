@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView, LoadReport,
-    bandwidth::{listener_bytes_per_s, reported_bits_per_s},
+    nodes::bandwidth::{listener_bytes_per_s, reported_bits_per_s},
 };
 
 /// The redirects to each node since its last load report.
@@ -75,8 +75,8 @@ impl RecentRedirects {
 mod tests {
     use super::*;
     use autoradio_placement::{
-        balance::best_nodes,
         example::{Example, name},
+        routing::balance::best_nodes,
     };
 
     #[test]

@@ -5,9 +5,11 @@ use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Member, MountName, NodeId, Policy};
 use autoradio_placement::{
     ClusterView, Load,
-    balance::{WeightedNode, is_stalled, url_at, weigh},
-    bandwidth::{has_room, listener_bytes_per_s, reported_bits_per_s},
-    eligibility::{eligibility, is_in_service},
+    nodes::{
+        bandwidth::{has_room, listener_bytes_per_s, reported_bits_per_s},
+        eligibility::{eligibility, is_in_service},
+    },
+    routing::balance::{WeightedNode, is_stalled, url_at, weigh},
     seeded_hash::Rng,
 };
 

@@ -8,7 +8,7 @@ use autoradio_icy::{
     target::percent_encode,
 };
 use autoradio_machine::{Catalog, alias::Kind};
-use autoradio_placement::alias::Redirect;
+use autoradio_placement::mounts::alias::Redirect;
 use autoradio_podcast::{audio_path, feed_path};
 
 use super::listener_admission::with_query;

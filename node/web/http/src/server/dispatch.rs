@@ -9,7 +9,7 @@ use autoradio_icy::{
     route::Route,
 };
 use autoradio_machine::Catalog;
-use autoradio_placement::alias::{Resolution, resolve};
+use autoradio_placement::mounts::alias::{Resolution, resolve};
 use autoradio_runtime::date;
 use bytes::BytesMut;
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::{Revision, alias};
-use autoradio_placement::extra_ports::{Protocol, WantedPorts};
+use autoradio_placement::routing::extra_ports::{Protocol, WantedPorts};
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, inherited, port_owner};
 use autoradio_stream::problems::Scope;

@@ -11,7 +11,7 @@ use autoradio_icy::{
     response_heads::{Caching, RefusalReason, file_head},
 };
 use autoradio_machine::MountName;
-use autoradio_placement::bandwidth::Room;
+use autoradio_placement::nodes::bandwidth::Room;
 use autoradio_proto::peer::Fetch;
 use autoradio_runtime::date;
 use autoradio_stream::logs::AGENT_CHARS_MAX;

@@ -19,7 +19,7 @@ use autoradio_icy::{
     response_heads::RefusalReason,
 };
 use autoradio_machine::MountName;
-use autoradio_placement::takeover::SOURCE_STALLED_MS;
+use autoradio_placement::failover::takeover::SOURCE_STALLED_MS;
 use autoradio_stream::ingest::IngestError;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -10,7 +10,7 @@ use autoradio_icy::{
     route::{REDIRECTED, is_never_redirected, redirected_target},
 };
 use autoradio_machine::{Mount, MountName};
-use autoradio_placement::{bandwidth::Room, eligibility::is_alive};
+use autoradio_placement::nodes::{bandwidth::Room, eligibility::is_alive};
 use autoradio_runtime::connection_limits::{FairPermit, SlotError};
 
 use super::{

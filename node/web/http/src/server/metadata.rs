@@ -5,7 +5,7 @@ use autoradio_icy::{
     route, shoutcast, xml,
 };
 use autoradio_machine::MountName;
-use autoradio_placement::{alias, shoutcast_mounts};
+use autoradio_placement::{mounts::alias, routing::shoutcast_mounts};
 use autoradio_stream::ingest::{Credentials, IngestError, Purpose, TitleOutcome};
 use autoradio_text::Title;
 use socket2::SockRef;

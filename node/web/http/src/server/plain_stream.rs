@@ -187,12 +187,12 @@ fn response_head(
 ) -> (Response, Option<Box<IcyInserter>>) {
     let icy_metadata = Container::of_mime(content_type).supports_icy() && request.head.wants_icy_metadata();
     let catalog = ctx.raft.catalog();
-    let ice = &mut autoradio_placement::stream_info::of_mount(&catalog, name);
+    let ice = &mut autoradio_placement::mounts::stream_info::of_mount(&catalog, name);
     if ice.get("name").is_none_or(String::is_empty) {
         // Give the stream a name, because VLC requests titles only from a named stream.
         ice.insert("name".into(), name.to_string());
     }
-    let (date, is_public) = (date::now(), autoradio_placement::visibility::is_public(&catalog, name));
+    let (date, is_public) = (date::now(), autoradio_placement::mounts::visibility::is_public(&catalog, name));
     let bitrate_bits_per_s = ctx.logs.get(name).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
     let response = listener_head(&ListenerResponse {
         date: &date,

@@ -10,11 +10,13 @@ use autoradio_machine::{Catalog, Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
 use autoradio_placement::{
     ClusterView,
-    balance::{best_nodes, redirect_target},
-    bandwidth::Room,
-    extra_ports::base_url_for,
-    isolation::nodes_with_audio,
-    stream_info,
+    failover::isolation::nodes_with_audio,
+    mounts::stream_info,
+    nodes::bandwidth::Room,
+    routing::{
+        balance::{best_nodes, redirect_target},
+        extra_ports::base_url_for,
+    },
 };
 
 use super::{

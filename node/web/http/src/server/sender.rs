@@ -7,7 +7,7 @@ use autoradio_icy::{
     sender_messages::{REPORT_INTERVAL_MS, Report, SenderOptions},
 };
 use autoradio_machine::MountName;
-use autoradio_placement::senders::{addresses, should_sender_leave};
+use autoradio_placement::failover::senders::{addresses, should_sender_leave};
 use autoradio_runtime::watched::WatchExt;
 use autoradio_stream::{
     ingest::Publication,

@@ -11,7 +11,7 @@ use autoradio_icy::{
     shoutcast::{self, Parsed},
 };
 use autoradio_machine::MountName;
-use autoradio_placement::shoutcast_mounts;
+use autoradio_placement::routing::shoutcast_mounts;
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_stream::{
     ingest::{Credentials, IngestError, PublishRequest, Publisher, Purpose},

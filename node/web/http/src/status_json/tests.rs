@@ -43,7 +43,7 @@ fn configuration_mistakes_are_shown_only_to_operators() {
     let before = status_json(&it.view);
     it.load(1).config_mistakes = vec!["/etc/default/autoradio:1: AUTORADIO_BWLIMT is ignored".into()];
     assert_eq!(status_json(&it.view), before);
-    assert!(autoradio_placement::health::health(&it.view).problems.concat().contains("AUTORADIO_BWLIMT"));
+    assert!(autoradio_placement::status::health::health(&it.view).problems.concat().contains("AUTORADIO_BWLIMT"));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{ACME_CHALLENGE_KEY, dns::APEX};
-use autoradio_placement::{ClusterView, zone::own_zone};
+use autoradio_placement::{ClusterView, routing::zone::own_zone};
 use autoradio_runtime::input::{SYSTEM_FILE_BYTES_MAX, read_text};
 use futures_util::future::join_all;
 use hickory_proto::{

@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use autoradio_placement::{ClusterView, host::nameservers, zone};
+use autoradio_placement::{ClusterView, nodes::host::nameservers, routing::zone};
 use futures_util::future::try_join_all;
 use hickory_proto::rr::RecordType;
 use tokio::{

@@ -4,7 +4,9 @@ use std::{collections::BTreeSet, net::IpAddr};
 
 use autoradio_machine::{Member, Setting};
 use autoradio_placement::{
-    ClusterView, eligibility::is_alive, host::node_host, own_address::is_private, settings::default_of,
+    ClusterView,
+    nodes::{eligibility::is_alive, host::node_host, own_address::is_private},
+    settings::default_of,
 };
 use futures_util::future::join_all;
 use instant_acme::{ChallengeType, Identifier};
@@ -157,7 +159,7 @@ mod tests {
     fn wildcard_is_kept_until_it_is_about_to_expire() {
         let certificate = |name: &str| CertificateDetails {
             names: vec!["radio.test".into(), name.into()],
-            lifetime: autoradio_placement::https::Lifetime { not_before_s: 0, not_after_s: 100 },
+            lifetime: autoradio_placement::status::https::Lifetime { not_before_s: 0, not_after_s: 100 },
             issuer: String::new(),
             serial: String::new(),
             renewal_id: None,

@@ -9,7 +9,7 @@ use std::{
 use autoradio_http::pages::PageCache;
 use autoradio_machine::MountName;
 use autoradio_placement::ClusterView;
-use autoradio_placement::song::Song;
+use autoradio_placement::reports::song::Song;
 use autoradio_text::duration::DAY_MS;
 use bytes::Bytes;
 use jiff::tz::TimeZone;

@@ -3,7 +3,7 @@
 //! Apps parse these objects strictly, so every field is present and has AzuraCast's type, even where autoradio has no
 //! such feature.
 
-use autoradio_placement::song::Song;
+use autoradio_placement::reports::song::Song;
 use md5::{Digest, Md5};
 use serde::Serialize;
 use serde_json::{Value, json};

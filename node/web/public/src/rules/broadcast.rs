@@ -6,7 +6,10 @@ use autoradio_icy::{
     response_heads::bitrate_kbit_per_s,
 };
 use autoradio_machine::{Catalog, MountName, Origin};
-use autoradio_placement::{ClusterView, MountLoad, log_holders::LogHolders, playing::playing, song::Song, stream_info};
+use autoradio_placement::{
+    ClusterView, MountLoad, mounts::stream_info, replication::log_holders::LogHolders, reports::song::Song,
+    status::playing::playing,
+};
 use autoradio_text::{Title, sanitize};
 
 use super::{

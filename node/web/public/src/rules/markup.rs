@@ -1,7 +1,7 @@
 //! The elements that several parts of the public page share.
 
 use autoradio_icy::head::first_chars;
-use autoradio_placement::song::Song;
+use autoradio_placement::reports::song::Song;
 use autoradio_timetable::local_time;
 use jiff::tz::TimeZone;
 use maud::{Html, html};

@@ -1,6 +1,6 @@
 //! A mount's recent songs. Two nodes' lists can be merged in any order, with the same result.
 
-use autoradio_placement::{seeded_hash::mix, song::Song};
+use autoradio_placement::{reports::song::Song, seeded_hash::mix};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 

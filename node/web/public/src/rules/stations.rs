@@ -8,8 +8,8 @@ use autoradio_icy::head::RequestHead;
 use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::{
     label::compare_names,
+    mounts::visibility::{is_hidden, is_protected},
     seeded_hash,
-    visibility::{is_hidden, is_protected},
 };
 
 /// The smallest id that is derived from a name. Smaller ids are left to the mount setting `sid`.

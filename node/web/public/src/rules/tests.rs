@@ -3,7 +3,7 @@ use std::sync::Arc;
 use autoradio_machine::{Codec, Transcode};
 use autoradio_placement::{
     example::{Example, name},
-    song::{Song, TrackPlay},
+    reports::song::{Song, TrackPlay},
 };
 use autoradio_text::Title;
 use serde_json::{Value, json};

@@ -14,7 +14,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName, OriginKind};
-use autoradio_placement::{ClusterView, MountLoad, eligibility::is_alive};
+use autoradio_placement::{ClusterView, MountLoad, nodes::eligibility::is_alive};
 use autoradio_runtime::aligned;
 
 use crate::{

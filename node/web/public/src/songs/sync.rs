@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::peer::PeerError;
 use autoradio_machine::NodeId;
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_proto::peer::{SongsDigest, SongsReply, SongsRequest};
 use autoradio_runtime::aligned;
 use tokio::time::timeout;

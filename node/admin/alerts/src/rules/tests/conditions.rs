@@ -5,7 +5,7 @@ use autoradio_machine::{
     library::{BroadcastKey, Download, Track, TrackId},
     show::{Content, Show, Times},
 };
-use autoradio_placement::{DiskLoad, data_copies::FileCopies, example::name};
+use autoradio_placement::{DiskLoad, example::name, status::data_copies::FileCopies};
 
 use super::*;
 

@@ -190,7 +190,7 @@ fn ledger_forgets_deleted_alerts_and_old_incidents() {
     cluster.run(15);
     let (mut ledger, mut catalog) = (cluster.nodes[&1].ledger.clone(), cluster.example.view.catalog);
     assert_eq!(ledger.incident_count(), 1);
-    ledger.prune(&catalog, cluster.now_ms + autoradio_placement::ledger::ENDED_KEPT_MS);
+    ledger.prune(&catalog, cluster.now_ms + autoradio_placement::reports::ledger::ENDED_KEPT_MS);
     assert_eq!((ledger.incident_count(), ledger.alerts.len()), (0, 1));
     catalog.alerts = Arc::default();
     ledger.prune(&autoradio_machine::Catalog::default(), cluster.now_ms);

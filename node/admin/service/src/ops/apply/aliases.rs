@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::{Catalog, alias::Alias};
-use autoradio_placement::{ClusterView, alias::problem};
+use autoradio_placement::{ClusterView, mounts::alias::problem};
 use autoradio_proto::admin::{AliasSettings, ApplyMountsRequest, MountChange, SettingChange};
 use tonic::Status;
 

@@ -3,7 +3,12 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_machine::{Alert, Catalog, Level, Mount, MountName};
-use autoradio_placement::{ClusterView, aac_sibling, alias, fallback, relay_address, transcode};
+use autoradio_placement::{
+    ClusterView,
+    failover::{fallback, transcode},
+    mounts::{aac_sibling, alias},
+    routing::relay_address,
+};
 use autoradio_proto::{
     admin::{ApplyMountsRequest, MountChange, WantedMount},
     failure,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::library::{InsertRule, NamedPlaylist, PlaylistName};
-use autoradio_placement::song::airing_entry_id;
+use autoradio_placement::reports::song::airing_entry_id;
 use autoradio_proto::admin::ProgrammeProblem;
 use autoradio_timetable::due_periods;
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use autoradio_machine::library::{InsertRule, NamedPlaylist, PlaylistName, QueueEdits, TrackId};
-use autoradio_placement::song::airing_entry_id;
+use autoradio_placement::reports::song::airing_entry_id;
 use serde::{Deserialize, Serialize};
 
 use super::{Circumstances, Pick, Rotation, pin_entry_id};

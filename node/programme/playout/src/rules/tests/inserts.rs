@@ -1,7 +1,7 @@
 //! Plans inserts, breaks and pins.
 
 use autoradio_machine::library::Pin;
-use autoradio_placement::song::airing_entry_id;
+use autoradio_placement::reports::song::airing_entry_id;
 
 use super::{
     shows::{FILE, part, with_file},

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::Mount;
 use autoradio_media::playout::{ListenerClock, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
-use autoradio_placement::fallback;
+use autoradio_placement::failover::fallback;
 use serde::{Deserialize, Serialize};
 use tracing_mutex::stdsync::Mutex;
 

@@ -5,10 +5,12 @@ use std::time::Duration;
 use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin, OriginKind};
 use autoradio_media::{EpochStart, playout::SourceKind};
 use autoradio_placement::{
-    claims::may_contest,
     deadline::{CHECK_INTERVAL, REVIEW_INTERVAL, SENDING_WITHIN, request_time},
-    fallback::is_holder_suspect,
-    takeover::{has_moved, may_return},
+    failover::{
+        claims::may_contest,
+        fallback::is_holder_suspect,
+        takeover::{has_moved, may_return},
+    },
 };
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_text::Title;

@@ -8,7 +8,7 @@ use autoradio_media::{
     Cut, Detection, Detector, Overlap, Parser, PlayTime, UnplayableError,
     icy::{IcyExtractor, Part},
 };
-use autoradio_placement::takeover::SOURCE_STALLED_MS;
+use autoradio_placement::failover::takeover::SOURCE_STALLED_MS;
 use autoradio_runtime::pace::Pacer;
 use autoradio_text::Title;
 use bytes::Bytes;

@@ -9,8 +9,8 @@ use autoradio_machine::{
     show::Content,
 };
 use autoradio_placement::{
+    reports::song::airing_entry_id,
     seeded_hash::{hash, mix},
-    song::airing_entry_id,
 };
 use autoradio_text::Tags;
 use autoradio_timetable::{airings, is_due, on_air};

@@ -9,7 +9,7 @@ use std::{collections::VecDeque, net::IpAddr};
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
-    eligibility::is_alive,
+    nodes::eligibility::is_alive,
     seeded_hash::{hash, mix},
 };
 

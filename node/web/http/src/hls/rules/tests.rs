@@ -2,7 +2,7 @@ use autoradio_icy::paths::{Resource, hls_folder_uri, resource};
 use autoradio_placement::{
     ClusterView,
     example::{Example, name},
-    followers::is_replicated,
+    replication::followers::is_replicated,
 };
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_icy::{audio_info, paths::url_path, target::percent_decode};
-use autoradio_placement::{ClusterView, eligibility::is_alive, stream_info::or_placeholder};
+use autoradio_placement::{ClusterView, mounts::stream_info::or_placeholder, nodes::eligibility::is_alive};
 use jiff::Timestamp;
 use serde_json::{Number, Value};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_placement::{ClusterView, log_holders::LogHolders, visibility::is_hidden};
+use autoradio_placement::{ClusterView, mounts::visibility::is_hidden, replication::log_holders::LogHolders};
 use serde_json::{Map, Value};
 
 use super::{

@@ -12,7 +12,7 @@ use autoradio_media::{
         playlist::{self, Entry},
     },
 };
-use autoradio_placement::visibility::is_hidden;
+use autoradio_placement::mounts::visibility::is_hidden;
 use autoradio_runtime::memory_file::MemoryFile;
 use autoradio_stream::logs::{MediaPlaylist, Window};
 use autoradio_text::shell;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_icy::response_heads::RefusalReason;
 use autoradio_machine::{Mount, MountName};
-use autoradio_placement::fallback;
+use autoradio_placement::failover::fallback;
 use autoradio_stream::{logs::LiveMount, origin::source_timeout};
 use tokio::time::{Instant, timeout};
 

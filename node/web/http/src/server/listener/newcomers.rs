@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_icy::head::RequestHead;
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, eligibility::is_alive};
+use autoradio_placement::{ClusterView, nodes::eligibility::is_alive};
 use tokio::time::Instant;
 
 /// A listener who returns within this time counts as reconnecting. Before it reconnects, a player may first play its

@@ -9,7 +9,7 @@ use autoradio_machine::{
     Catalog, MountName,
     library::{NamedPlaylist, PlaylistName},
 };
-use autoradio_placement::visibility::is_hidden;
+use autoradio_placement::mounts::visibility::is_hidden;
 use autoradio_timetable::is_due;
 use jiff::tz::TimeZone;
 

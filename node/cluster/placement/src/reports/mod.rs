@@ -1,0 +1,6 @@
+//! The delta encoding of load reports, and those parts of a report that no other folder owns.
+
+pub mod history;
+pub mod ledger;
+pub mod load_change;
+pub mod song;
