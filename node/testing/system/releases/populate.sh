@@ -4,8 +4,6 @@
 # and the variables that reports.txt uses to ./variables.
 set -euo pipefail
 
-has() { radioctl "$@" --help >/dev/null 2>&1; }
-
 rejected() {
     if "$@"; then
         echo "expected a rejection: $*" >&2
@@ -108,8 +106,6 @@ first_shows() {
 
 # Records a DJ's show, and a new mount that has a deleted mount's name.
 later_shows() {
-    # 51ec895f lists recordings that are less than 3 s apart as one span, even if they belong to different mounts.
-    sleep 4
     show /again.mp3 source "$(password create-mount /again.mp3 --record 3650d)" 'Second - /again.mp3' &
     show /members.mp3 dora "$DORA_PASSWORD" 'Dora - Live'
     wait $!
@@ -261,8 +257,6 @@ first_backup_run() {
 accepted() {
     login /live.mp3 source create-mount /live.mp3 --title 'Radio "X" é' --genre jazz --burst 3s --hold 45s --max-listeners 77
     login /dj/show.mp3 anna create-mount /dj/show.mp3 --username anna --public
-    # This path became a built-in route after the first release. Releases with a console reject it.
-    has console || login /player.js source create-mount /player.js
     radioctl create-mount /deleted.mp3
     radioctl delete-mount /deleted.mp3 --yes
     password user add op --role operator --prefix /dj/ >op.password
@@ -278,46 +272,36 @@ accepted() {
     etcdctl put app/history second
     etcdctl put app/deleted soon
     etcdctl put app/leased value --lease "$(etcdctl lease grant 86400 | cut -d ' ' -f 2)"
-    if has dj; then
-        login /dj/show.mp3 bob dj create /dj/show.mp3 bob --priority 5
-        radioctl cluster set hold 40s
-        radioctl hook add node-down http://client/hook
-        sound kept.wav 0.1
-        radioctl put-file kept.wav
-        radioctl put-file kept.wav --name deleted.wav
-        radioctl create-mount /night.mp3 --fallback file:kept.wav,silence
-    fi
-    if has console; then
-        console_and_rules
-        first_shows
-    fi
-    if has library; then music_and_shows; fi
-    if has programme; then programme; fi
+    login /dj/show.mp3 bob dj create /dj/show.mp3 bob --priority 5
+    radioctl cluster set hold 40s
+    radioctl hook add node-down http://client/hook
+    sound kept.wav 0.1
+    radioctl put-file kept.wav
+    radioctl put-file kept.wav --name deleted.wav
+    radioctl create-mount /night.mp3 --fallback file:kept.wav,silence
+    console_and_rules
+    first_shows
+    music_and_shows
+    programme
 }
 
 log_tail() {
     # These come first: a node writes a snapshot soon after a file is deleted, and that would end the log's tail.
-    if has programme; then
-        programme_on_air
-        fill_bin
-    fi
+    programme_on_air
+    fill_bin
     etcdctl put app/history third
     etcdctl del app/deleted
     login /tail.mp3 source create-mount /tail.mp3
     radioctl edit-mount /live.mp3 --description 'edited after the snapshot'
     radioctl token revoke "$(radioctl -o json token create --role learner --ttl 7d | field id)"
-    if has dj; then
-        sound tail.wav 0.2
-        radioctl put-file tail.wav
-        radioctl delete-file deleted.wav --yes
-        radioctl cluster set dns-ttl 20s
-    fi
-    if has console; then
-        later_shows
-        console_and_rules_tail
-    fi
-    if has library; then music_and_shows_tail; fi
-    if has programme; then first_backup_run; fi
+    sound tail.wav 0.2
+    radioctl put-file tail.wav
+    radioctl delete-file deleted.wav --yes
+    radioctl cluster set dns-ttl 20s
+    later_shows
+    console_and_rules_tail
+    music_and_shows_tail
+    first_backup_run
 
     # A release may write these to its log and reject them only when it applies them. They must stay rejected.
     local valid

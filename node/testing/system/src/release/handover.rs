@@ -85,9 +85,7 @@ fn park(binaries: &Path, folder: &Path) {
     super::wait_healthy(&cluster, 1);
     let mut clients: Vec<_> =
         Encoding::ALL.into_iter().flat_map(|encoding| connect_public(&cluster, encoding)).collect();
-    if super::has_command(&cluster, 1, "link") {
-        clients.extend(connect_private(&cluster));
-    }
+    clients.extend(connect_private(&cluster));
     let (state, sockets) = parcel::open(&cluster.hand_over(1));
     let mut index = Index { recorded_at_s: super::now_s(), listening: Vec::new(), connections: Vec::new() };
     for mut socket in sockets.into_iter().map(TcpStream::from) {

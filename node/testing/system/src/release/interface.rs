@@ -1,35 +1,40 @@
-//! The public names of a release: commands, flags, variables, routes, RPCs, JSON fields, metrics and exit codes.
+//! The public names of the latest release: commands, flags, variables, routes, JSON fields, metrics and exit codes.
 //!
 //! The fixture has one line per probe: `PROBE => FACT FACT…`. The check repeats each probe, in order, and expects at least
-//! the same facts. `probes.txt` describes the kinds of probe.
+//! the same facts. `docs/testing.md` describes the kinds of probe.
 
 use std::{collections::BTreeSet, io::Read, path::Path};
 
 use serde_json::Value;
 
-use super::{
-    Release, http, lines,
-    reflection::{Grpc, Schema},
-    shell, write,
-};
+use super::{http, input, lines, shell, write};
 use crate::{Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, wait_until};
 
 const FILE: &str = "interface.txt";
+const HEADER: &str =
+    "# The interface of the latest release. scripts/record-release writes it, and docs/testing.md explains it.\n";
 const SEPARATOR: &str = " => ";
 
 type Facts = BTreeSet<String>;
 
 /// One node with a source and a listener on `/live.mp3`.
 struct Station {
-    grpc: Grpc,
-    schema: Schema,
     login: Credentials,
     _clients: (Tone, Recording),
     cluster: Cluster,
 }
 
-/// Writes the fixture with the release's binaries.
-pub fn record(release: &Release, binaries: &Path) {
+/// Each probe of the fixture with its facts. A probe that was added after the latest release has none yet.
+fn recorded() -> Vec<(String, String)> {
+    let split = |line: String| {
+        let (probe, facts) = line.rsplit_once(SEPARATOR).unwrap_or((&line, ""));
+        (probe.to_owned(), facts.to_owned())
+    };
+    lines(&input(FILE)).into_iter().map(split).collect()
+}
+
+/// Rewrites the fixture with a release's binaries. Commands, flags and variables are discovered, and the other probes stay.
+pub fn record(binaries: &Path) {
     let station = Station::start(Some(binaries));
     let mut probes = Vec::new();
     ["radioctl", "autoradio-node"].into_iter().for_each(|program| station.find_commands(program, &mut probes));
@@ -38,10 +43,9 @@ pub fn record(release: &Release, binaries: &Path) {
         let name = flag.replace('-', "_").to_uppercase();
         probes.extend(["AUTORADIO", "ETCD"].map(|prefix| format!("variable {prefix}_{name} --{flag}")));
     }
-    probes.extend(station.schema.keys().cloned());
-    probes.extend(release.sections("probes.txt"));
-    let mut text =
-        format!("# The interface of release {}. Written by scripts/record-release; do not edit.\n", release.commit);
+    let is_discovered = |probe: &String| probe.starts_with("help ") || probe.starts_with("variable ");
+    probes.extend(recorded().into_iter().map(|(probe, _)| probe).filter(|probe| !is_discovered(probe)));
+    let mut text = HEADER.to_owned();
     let mut global = station.observe("help radioctl");
     global.retain(|fact| fact.starts_with('-') || fact.starts_with("env="));
     for probe in probes {
@@ -52,21 +56,20 @@ pub fn record(release: &Release, binaries: &Path) {
             text += &format!("{probe}{SEPARATOR}{}\n", facts.join(" "));
         }
     }
-    write(&release.fixture(FILE), text.as_bytes());
+    write(&input(FILE), text.as_bytes());
 }
 
-/// Repeats the release's probes with the current build.
-pub fn check(release: &Release) {
-    let lost = Station::start(None).lost_facts(release);
-    assert!(lost.is_empty(), "these names of {} no longer work:\n{}", release.commit, lost.join("\n"));
-}
-
-/// Repeats the release's probes with its own `radioctl` and a node of the current build.
-pub fn check_old_radioctl(release: &Release, binaries: &Path) {
-    let mut station = Station::start(None);
-    station.cluster.install(1, Some(binaries.to_owned()));
-    let lost = station.lost_facts(release);
-    assert!(lost.is_empty(), "radioctl of {} fails with this version:\n{}", release.commit, lost.join("\n"));
+/// Repeats the probes with the current build.
+pub fn check() {
+    let (station, recorded) = (Station::start(None), recorded());
+    assert!(!recorded.is_empty(), "something was recorded");
+    let lost = |(probe, facts): &(String, String)| {
+        let current = station.observe(probe);
+        let lost: Vec<_> = facts.split_whitespace().filter(|fact| !holds(&current, fact)).collect();
+        (!lost.is_empty()).then(|| format!("{probe}: lost {lost:?}, found {current:?}"))
+    };
+    let lost: Vec<_> = recorded.iter().filter_map(lost).collect();
+    assert!(lost.is_empty(), "these names of the latest release no longer work:\n{}", lost.join("\n"));
 }
 
 impl Station {
@@ -90,30 +93,7 @@ impl Station {
             let has_bitrate = mount["bitrate_bits_per_s"].as_u64() > Some(0);
             (mount["listeners"] == 1 && has_bitrate && mount["title"] == "First").then_some(())
         });
-        let grpc = Grpc::new(&cluster);
-        Self { schema: grpc.schema(), grpc, login, _clients: (source, listener), cluster }
-    }
-
-    fn lost_facts(&self, release: &Release) -> Vec<String> {
-        let recorded = lines(&release.fixture(FILE));
-        assert!(!recorded.is_empty(), "something was recorded");
-        let lost = |line: &String| {
-            let (probe, facts) = line.rsplit_once(SEPARATOR).expect("a probe and its facts");
-            let current = self.observe(probe);
-            let lost: Vec<_> = facts
-                .split(' ')
-                .filter(|it| !holds(&current, &corrected(probe, it)) && !self.is_hidden(probe, it))
-                .collect();
-            (!lost.is_empty()).then(|| format!("{probe}: lost {lost:?}, found {current:?}"))
-        };
-        recorded.iter().filter_map(lost).collect()
-    }
-
-    /// Whether a subcommand or flag is still accepted although the help no longer lists it.
-    fn is_hidden(&self, probe: &str, fact: &str) -> bool {
-        let Some(command) = probe.strip_prefix("help ").filter(|_| !fact.contains('=')) else { return false };
-        let (code, _, error) = shell(&self.cluster, 1, &format!("{command} {fact} --help"));
-        code == 0 || error.contains("a value is required")
+        Self { login, _clients: (source, listener), cluster }
     }
 
     fn find_commands(&self, command: &str, probes: &mut Vec<String>) {
@@ -127,12 +107,9 @@ impl Station {
 
     fn observe(&self, probe: &str) -> Facts {
         let (kind, rest) = probe.split_once(' ').expect("a probe has a kind");
-        let signature = || self.schema.get(probe).cloned().unwrap_or_default();
         match kind {
             "help" => help_facts(&shell(&self.cluster, 1, &format!("{rest} --help")).1),
             "variable" => self.variable_facts(rest),
-            "message" | "enum" => signature(),
-            "rpc" => signature().into_iter().chain(self.grpc.served_at(rest)).collect(),
             "run" => self.command_facts(rest),
             "front" => self.route_facts(http::HTTP_PORT, rest),
             "client" => self.route_facts(http::CLIENT_PORT, rest),
@@ -206,15 +183,6 @@ fn holds(current: &Facts, fact: &str) -> bool {
     let is_unknown_commit = fact.ends_with(".commit:string") && current.contains(fact.trim_end_matches(":string"));
     let has_gained_type = |other: &String| other.strip_prefix(fact).is_some_and(|it| it.starts_with(':'));
     current.contains(fact) || is_unknown_commit || current.iter().any(has_gained_type)
-}
-
-/// The fact that the current build must show in place of a recorded one. Earlier releases declared a counter on port 2379
-/// without the suffix of its samples, so Prometheus ignored the type.
-fn corrected(probe: &str, fact: &str) -> String {
-    match fact.strip_suffix(":counter") {
-        Some(name) if probe == "client GET /metrics" && !name.ends_with("_total") => format!("{name}_total:counter"),
-        _ => fact.to_owned(),
-    }
 }
 
 /// Subcommands, flags and variables in a help text.

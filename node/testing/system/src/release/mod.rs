@@ -7,9 +7,7 @@ pub mod handover;
 mod http;
 pub mod interface;
 mod parcel;
-mod reflection;
 pub mod state;
-pub mod values;
 pub mod workload;
 
 use std::{
@@ -28,11 +26,10 @@ use crate::{Cluster, Host, TIMEOUT, testbed::root, wait_until};
 pub struct Release {
     /// The commit, abbreviated.
     pub commit: String,
-    /// Whether nodes of this release can share a cluster with the current version, and hand their connections over to
-    /// the current version.
-    pub is_rolling: bool,
     /// The highest feature level that it supports.
     pub level: u32,
+    /// The folder of its fixtures. That is an earlier release's folder if the two have the same formats.
+    pub fixtures: String,
 }
 
 impl Release {
@@ -40,32 +37,29 @@ impl Release {
     #[must_use]
     pub fn all() -> Vec<Self> {
         let parse = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [commit, kind @ ("rolling" | "all-at-once"), level] => {
+            [commit, level, fixtures] => {
                 let level = level.parse().expect("a feature level is a number");
-                Self { commit: commit.into(), is_rolling: kind == "rolling", level }
+                Self { commit: commit.into(), level, fixtures: fixtures.into() }
             }
-            _ => panic!("scripts/releases.txt: expected COMMIT rolling|all-at-once LEVEL, found {line:?}"),
+            _ => panic!("scripts/releases.txt: expected COMMIT LEVEL FIXTURES, found {line:?}"),
         };
         lines(&root().join("scripts/releases.txt")).into_iter().map(parse).collect()
     }
 
-    /// The path of one of this release's fixtures.
+    /// The releases that have fixtures of their own, oldest first.
     #[must_use]
-    pub fn fixture(&self, name: &str) -> PathBuf {
-        input(&self.commit).join(name)
+    pub fn with_fixtures() -> Vec<Self> {
+        Self::all().into_iter().filter(|release| release.fixtures == release.commit).collect()
     }
 
-    /// The lines of an input file that apply to this release: all sections through `[COMMIT]`. A line that starts with
-    /// `only COMMIT` applies to that release alone. `scripts/record-release` gives the section `[unreleased]` to the next
-    /// release.
-    fn sections(&self, name: &str) -> Vec<String> {
-        let later: Vec<_> = Self::all().into_iter().skip_while(|other| other.commit != self.commit).skip(1).collect();
-        let is_later =
-            |line: &String| line == "[unreleased]" || later.iter().any(|other| *line == format!("[{}]", other.commit));
-        let own_prefix = format!("only {} ", self.commit);
-        let lines = lines(&input(name)).into_iter().take_while(|line| !is_later(line));
-        let lines = lines.map(|line| line.trim_start_matches(&own_prefix).to_owned());
-        lines.filter(|line| !line.starts_with('[') && !line.starts_with("only ")).collect()
+    #[must_use]
+    pub fn latest() -> Self {
+        Self::all().pop().expect("scripts/releases.txt lists a release")
+    }
+
+    #[must_use]
+    pub fn fixture(&self, name: &str) -> PathBuf {
+        input(&self.fixtures).join(name)
     }
 }
 
@@ -176,12 +170,6 @@ pub fn shell_ok(cluster: &Cluster, n: usize, command: &str) -> String {
     let (code, out, err) = shell(cluster, n, command);
     assert_eq!(code, 0, "{command} on host{n}: {out}{err}");
     out
-}
-
-/// Whether the radioctl of host `n` has a command.
-#[must_use]
-pub fn has_command(cluster: &Cluster, n: usize, command: &str) -> bool {
-    cluster.radioctl(n, &[command, "--help"]).0 == 0
 }
 
 /// The working directory of [`shell`].

@@ -60,12 +60,10 @@ pub fn record(release: &Release, binaries: &Path) {
     let snapshot = workload::write_until_snapshot(&cluster, 1, 0);
     populate(&cluster, "tail");
     assert_eq!(workload::newest_snapshot(&cluster, 1), snapshot, "the rejected writes are in the log tail");
-    write_json(&release.fixture(STATE), &State::of(release, &cluster, 1));
+    write_json(&release.fixture(STATE), &State::of(&cluster, 1));
     shell_ok(&cluster, 1, "mkdir backup && radioctl backup >backup/backup");
-    if has_full_backup(release) {
-        shell_ok(&cluster, 1, "radioctl backup --to full-backup");
-        super::pack(&work_dir(&cluster).join("full-backup"), &release.fixture(FULL_BACKUP));
-    }
+    shell_ok(&cluster, 1, "radioctl backup --to full-backup");
+    super::pack(&work_dir(&cluster).join("full-backup"), &release.fixture(FULL_BACKUP));
     assert_eq!(cluster.terminate(1), 0);
     super::pack(&work_dir(&cluster).join("backup"), &release.fixture(BACKUP));
     super::pack(&cluster.data_dir(1), &release.fixture(DATA));
@@ -94,7 +92,7 @@ pub fn check_data_folder(release: &Release) {
 /// Whether the release's fixtures include a full backup.
 #[must_use]
 pub fn has_full_backup(release: &Release) -> bool {
-    release.sections("reports.txt").iter().any(|line| line.starts_with("full-backup "))
+    !read_json::<State>(&release.fixture(STATE)).full_backup.is_empty()
 }
 
 /// The release's backup of its store.
@@ -154,9 +152,9 @@ fn restore(release: &Release, fixture: &str, command: &str) -> (State, Cluster) 
 }
 
 impl State {
-    /// Runs the release's commands of `reports.txt` on host `n`, after both stages of [`populate`].
+    /// Runs the commands of `reports.txt` on host `n`, after both stages of [`populate`].
     #[must_use]
-    pub fn of(release: &Release, cluster: &Cluster, n: usize) -> Self {
+    pub fn of(cluster: &Cluster, n: usize) -> Self {
         let header = shell_ok(cluster, n, &format!("{AS_ROOT}; etcdctl get app/last -w json"));
         let header: Value = serde_json::from_str(&header).expect("JSON");
         let login = |line: String| -> [String; 3] {
@@ -171,7 +169,7 @@ impl State {
             same_cluster: BTreeMap::new(),
             full_backup: BTreeMap::new(),
         };
-        for line in release.sections("reports.txt") {
+        for line in lines(&input("reports.txt")) {
             let (scope, command) = line.split_once(' ').expect("a scope and a command");
             let output = state.report(cluster, n, command).unwrap_or_else(|error| panic!("{command}: {error}"));
             match scope {

@@ -1,7 +1,7 @@
 //! The current build against the fixtures of every release. No earlier version is built or run.
 
 use autoradio_machine::Level;
-use autoradio_system::release::{Release, handover, interface, state, values};
+use autoradio_system::release::{Release, handover, interface, state};
 
 fn for_each(releases: impl IntoIterator<Item = Release>, check: fn(&Release)) {
     let checked = releases.into_iter().inspect(|release| println!("release {}", release.commit)).inspect(check).count();
@@ -10,47 +10,46 @@ fn for_each(releases: impl IntoIterator<Item = Release>, check: fn(&Release)) {
 
 /// A cluster of one node rises to its release's level, so the backup shows what the release supports.
 #[test]
-fn each_release_has_its_feature_level_and_unreleased_work_has_the_next() {
-    for_each(Release::all(), |release| {
+fn each_release_has_its_feature_level() {
+    for_each(Release::with_fixtures(), |release| {
         let store = autoradio_etcd::backup::read(&state::backup(release)).expect("the backup is valid");
         assert_eq!(store.level(), Level::of(release.level));
     });
-    let released = Level::of(Release::all().iter().map(|release| release.level).max().unwrap());
-    assert_eq!(Level::LATEST, released.next(), "level {released} is released: use the next one");
+}
+
+#[test]
+fn unreleased_work_has_at_most_one_new_level() {
+    let released = Level::of(Release::latest().level);
+    assert!([released, released.next()].contains(&Level::LATEST), "all changes up to the next release share one level");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn full_backups_restore_with_their_records_tracks_and_episodes() {
-    for_each(Release::all().into_iter().filter(state::has_full_backup), state::check_full_backup);
+    for_each(Release::with_fixtures().into_iter().filter(state::has_full_backup), state::check_full_backup);
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn data_folders_open_with_the_same_keys_revisions_users_and_audit_log() {
-    for_each(Release::all(), state::check_data_folder);
+    for_each(Release::with_fixtures(), state::check_data_folder);
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn backups_restore() {
-    for_each(Release::all(), state::check_backup);
+    for_each(Release::with_fixtures(), state::check_backup);
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn handed_over_connections_resume_at_the_next_byte() {
-    for_each(Release::all().into_iter().filter(|release| release.is_rolling), handover::check);
+    let is_rolling = |release: &Release| Level::of(release.level) >= Level::NINTH;
+    for_each(Release::with_fixtures().into_iter().filter(is_rolling), handover::check);
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn every_public_name_still_works() {
-    for_each(Release::all(), interface::check);
-}
-
-#[test]
-#[ignore = "needs root and network namespaces"]
-fn json_events_webhooks_metrics_and_exit_codes_keep_their_values() {
-    values::check();
+    interface::check();
 }

@@ -3,9 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use autoradio_system::{
-    Cluster, Credentials, Encoding, Host, Job, Recording, TIMEOUT, packets,
-    release::{has_command, shell_ok},
-    wait_until,
+    Cluster, Credentials, Encoding, Host, Job, Recording, TIMEOUT, packets, release::shell_ok, wait_until,
 };
 
 /// The length of each source's audio file. It must outlast any test, because a source that ends fails the test.
@@ -22,7 +20,7 @@ struct Stream {
     listeners: Vec<Recording>,
 }
 
-/// The mount that a DJ sends to. It is private and recorded, if the cluster's version has these features.
+/// The mount that a DJ sends to. It is private and recorded.
 const DJ_MOUNT: &str = "/dj.mp3";
 
 pub(crate) struct Broadcast(Vec<Stream>);
@@ -33,11 +31,8 @@ fn create(cluster: &Cluster, mount: &str) -> (Credentials, String) {
     if mount != DJ_MOUNT {
         return (login, String::new());
     }
-    let mut query = String::new();
-    if has_command(cluster, 1, "link") {
-        shell_ok(cluster, 1, &format!("radioctl edit-mount {mount} --private --record 1d"));
-        query = cluster.link_query(1, mount);
-    }
+    shell_ok(cluster, 1, &format!("radioctl edit-mount {mount} --private --record 1d"));
+    let query = cluster.link_query(1, mount);
     (cluster.create_dj(1, mount, "anna"), query)
 }
 

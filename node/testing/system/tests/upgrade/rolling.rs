@@ -13,16 +13,10 @@ use autoradio_system::{
     wait_until,
 };
 
-use crate::{broadcast::Broadcast, old_cluster, releases};
+use crate::{broadcast::Broadcast, old_binaries, old_cluster};
 
 /// A number of log entries that exceeds what a node retains before its snapshot for lagging followers.
 const KEPT_ENTRIES: u64 = 2_100;
-
-fn rolling_releases() -> Vec<PathBuf> {
-    let rolling: Vec<_> = releases().into_iter().filter(|(release, _)| release.is_rolling).map(|(_, it)| it).collect();
-    assert!(!rolling.is_empty(), "scripts/releases.txt lists no release with a rolling upgrade");
-    rolling
-}
 
 /// Restarts node `n` as systemd does, into the given binaries (`None`: the current build).
 fn replace(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathBuf>) {
@@ -42,60 +36,56 @@ fn feature_level(cluster: &Cluster, n: usize) -> Level {
 }
 
 fn upgrade_on_air(hosts: usize) {
-    for binaries in rolling_releases() {
-        let mut cluster = old_cluster(hosts, &binaries);
-        let mut broadcast = Broadcast::start(&cluster, hosts);
-        let (old_level, mut round) = (feature_level(&cluster, 1), 0);
-        for upgraded in 1..=hosts {
-            assert_eq!(feature_level(&cluster, 1), old_level, "the level stays while a node runs the old version");
-            replace(&mut cluster, hosts, upgraded, None);
-            broadcast.assert_playing();
-            // The last host runs the old version until the last step.
-            for leader in [hosts, 1] {
-                move_leader(&cluster, hosts, leader);
-                for n in 1..=hosts {
-                    round += 1;
-                    every_command(&cluster, n, round);
-                }
-                wait_alike(&cluster, hosts);
-                broadcast.assert_playing();
-                println!("{upgraded} of {hosts} nodes upgraded, host{leader} leads: same state, audio flows");
+    let mut cluster = old_cluster(hosts);
+    let mut broadcast = Broadcast::start(&cluster, hosts);
+    let (old_level, mut round) = (feature_level(&cluster, 1), 0);
+    for upgraded in 1..=hosts {
+        assert_eq!(feature_level(&cluster, 1), old_level, "the level stays while a node runs the old version");
+        replace(&mut cluster, hosts, upgraded, None);
+        broadcast.assert_playing();
+        // The last host runs the old version until the last step.
+        for leader in [hosts, 1] {
+            move_leader(&cluster, hosts, leader);
+            for n in 1..=hosts {
+                round += 1;
+                every_command(&cluster, n, round);
             }
+            wait_alike(&cluster, hosts);
+            broadcast.assert_playing();
+            println!("{upgraded} of {hosts} nodes upgraded, host{leader} leads: same state, audio flows");
         }
-        let is_raised = || (1..=hosts).all(|n| feature_level(&cluster, n) == Level::LATEST).then_some(());
-        wait_until("the cluster has the feature level of this build", TIMEOUT, is_raised);
-        println!("feature level {old_level} became {}", Level::LATEST);
-        broadcast.assert_lossless();
     }
+    let is_raised = || (1..=hosts).all(|n| feature_level(&cluster, n) == Level::LATEST).then_some(());
+    wait_until("the cluster has the feature level of this build", TIMEOUT, is_raised);
+    println!("feature level {old_level} became {}", Level::LATEST);
+    broadcast.assert_lossless();
 }
 
 #[test]
-#[ignore = "needs root, network namespaces and earlier releases"]
+#[ignore = "needs root, network namespaces and the latest release"]
 fn three_nodes_are_upgraded_without_losing_a_frame() {
     upgrade_on_air(3);
 }
 
 #[test]
-#[ignore = "needs root, network namespaces and earlier releases"]
+#[ignore = "needs root, network namespaces and the latest release"]
 fn two_nodes_are_upgraded_without_losing_a_frame() {
     upgrade_on_air(2);
 }
 
 #[test]
-#[ignore = "needs root, network namespaces and earlier releases"]
+#[ignore = "needs root, network namespaces and the latest release"]
 fn a_node_can_go_back_while_another_still_runs_the_old_version() {
-    for binaries in rolling_releases() {
-        let mut cluster = old_cluster(3, &binaries);
-        let broadcast = Broadcast::start(&cluster, 3);
-        replace(&mut cluster, 3, 1, None);
-        move_leader(&cluster, 3, 1);
-        every_command(&cluster, 1, 1);
-        write_until_snapshot(&cluster, 1, 0);
-        replace(&mut cluster, 3, 1, Some(binaries));
-        every_command(&cluster, 1, 2);
-        wait_alike(&cluster, 3);
-        broadcast.assert_lossless();
-    }
+    let mut cluster = old_cluster(3);
+    let broadcast = Broadcast::start(&cluster, 3);
+    replace(&mut cluster, 3, 1, None);
+    move_leader(&cluster, 3, 1);
+    every_command(&cluster, 1, 1);
+    write_until_snapshot(&cluster, 1, 0);
+    replace(&mut cluster, 3, 1, Some(old_binaries()));
+    every_command(&cluster, 1, 2);
+    wait_alike(&cluster, 3);
+    broadcast.assert_lossless();
 }
 
 /// Keeps `follower` down until `leader` has dropped the entries it needs, so that it can only catch up by a snapshot.
@@ -117,22 +107,20 @@ fn send_snapshot(cluster: &mut Cluster, leader: usize, follower: usize, round: u
 }
 
 #[test]
-#[ignore = "needs root, network namespaces and earlier releases"]
+#[ignore = "needs root, network namespaces and the latest release"]
 fn snapshots_are_sent_in_both_directions() {
-    for binaries in rolling_releases() {
-        let mut cluster = old_cluster(3, &binaries);
-        state::populate(&cluster, "accepted");
-        let upgrade = |cluster: &mut Cluster, n: usize| {
-            assert_eq!(cluster.terminate(n), 0);
-            cluster.install(n, None);
-            cluster.restart(n);
-            wait_alike(cluster, 3);
-        };
-        upgrade(&mut cluster, 3);
-        send_snapshot(&mut cluster, 1, 3, 1);
-        send_snapshot(&mut cluster, 3, 2, 3);
-        (1..=2).for_each(|n| upgrade(&mut cluster, n));
-        every_command(&cluster, 2, 5);
-        wait_alike(&cluster, 3);
-    }
+    let mut cluster = old_cluster(3);
+    state::populate(&cluster, "accepted");
+    let upgrade = |cluster: &mut Cluster, n: usize| {
+        assert_eq!(cluster.terminate(n), 0);
+        cluster.install(n, None);
+        cluster.restart(n);
+        wait_alike(cluster, 3);
+    };
+    upgrade(&mut cluster, 3);
+    send_snapshot(&mut cluster, 1, 3, 1);
+    send_snapshot(&mut cluster, 3, 2, 3);
+    (1..=2).for_each(|n| upgrade(&mut cluster, n));
+    every_command(&cluster, 2, 5);
+    wait_alike(&cluster, 3);
 }

@@ -98,29 +98,3 @@ fn spawn(
         }
     });
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::server::listener;
-    use autoradio_stream::logs::MountLogs;
-
-    /// The fixture is the state that version 0.1.0 saved for ffmpeg sine streams in each container, with their
-    /// listeners. If this test fails, an upgrade would drop connections. Give the new field `#[serde(default)]`, and do
-    /// not change the fixture.
-    #[test]
-    fn state_saved_by_an_earlier_version_is_readable() {
-        let saved: HandoverState = decode(include_bytes!("carry_over/0.1.0.msgpack")).unwrap();
-        assert_eq!((saved.mounts.len(), saved.count(Role::Source), saved.count(Role::Listener)), (7, 7, 9));
-        for (mount, state) in &saved.mounts {
-            let another = MountLogs::default().open(mount, &autoradio_machine::Catalog::default());
-            assert!(!another.restore(decode(state).unwrap()), "a recreated mount must not restore saved state");
-        }
-        for Connection { role, state, .. } in &saved.connections {
-            match role {
-                Role::Source => drop(decode::<source::SavedSource>(state).unwrap()),
-                Role::Listener => drop(decode::<listener::Progress>(state).unwrap()),
-            }
-        }
-    }
-}

@@ -81,6 +81,15 @@ fn listeners_keep_their_tolerated_delay_across_a_handover() {
     assert_eq!(offset_us(&new), offset_us(&old));
 }
 
+#[test]
+fn recreated_mount_does_not_restore_the_state_of_its_namesake() {
+    let old = mount();
+    append(&old, 0..=3);
+    let recreated = LiveMount::new(MountName::parse("/live").unwrap(), 2, AwakeClock::default());
+    assert!(!recreated.restore(old.save()));
+    assert!(recreated.with_log(|log| log.newest().is_none()));
+}
+
 #[tokio::test]
 async fn drained_listeners_do_not_hide_the_delay_of_a_new_one() {
     let live = mount();
