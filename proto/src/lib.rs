@@ -2,7 +2,7 @@
 //!
 //! [`peer`] is the protocol between nodes, [`admin`] and [`keep`] serve `radioctl`, and [`etcd`] is the etcd v3 API.
 //! Read the `.proto` files first.
-#![allow(missing_docs, clippy::all, clippy::too_many_lines, unreachable_pub)]
+#![allow(clippy::all, clippy::too_many_lines, unreachable_pub)]
 
 pub mod codec;
 pub mod failure;

@@ -1,5 +1,4 @@
 //! Tests of the whole daemon, with nodes in this process on loopback ports.
-#![allow(missing_docs)]
 
 mod auth_backend;
 mod bootstrap;

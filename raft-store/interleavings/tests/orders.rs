@@ -1,6 +1,5 @@
 //! Runs each scenario under a random scheduler and a PCT (probabilistic concurrency testing) scheduler. PCT finds bugs
 //! that need a few unlikely thread switches. A failure prints its schedule, which `shuttle::replay` can run again.
-#![allow(missing_docs)]
 
 use autoradio_interleavings::scenarios;
 use shuttle::{

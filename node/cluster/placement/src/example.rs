@@ -1,6 +1,6 @@
 //! Small clusters for the tests of this crate and of others.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "only tests use this module")]
+#![allow(clippy::unwrap_used, reason = "only tests use this module")]
 
 use std::{net::IpAddr, sync::Arc};
 

@@ -1,5 +1,4 @@
 //! The rows that an import needs. Text is empty where the database has none.
-#![allow(missing_docs, reason = "a field without a comment is the column of that name")]
 
 use std::collections::BTreeMap;
 

@@ -4,7 +4,6 @@ use std::{borrow::Cow, fmt};
 
 /// A codec, whatever its container calls it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the variants are the codecs' names")]
 pub enum Codec {
     Mp1,
     Mp2,

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// Names a field of [`TrackTags`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[allow(missing_docs, reason = "the fields are described")]
 pub enum Tag {
     Artist,
     Title,
