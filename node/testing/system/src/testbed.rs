@@ -86,7 +86,7 @@ fn script() -> PathBuf {
 pub fn program(name: &str) -> PathBuf {
     let folder = std::env::var_os("AUTORADIO_BIN_DIR").map_or_else(|| root().join("target/release"), PathBuf::from);
     let program = folder.join(name);
-    assert!(program.exists(), "{} is not built: cargo build --release", program.display());
+    assert!(program.exists(), "{} is not built: run the test with scripts/test", program.display());
     program
 }
 
