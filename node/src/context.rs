@@ -14,8 +14,9 @@ use autoradio_placement::nodes::bandwidth::Limit;
 use autoradio_playout::Playout;
 use autoradio_public::Public;
 use autoradio_recording::Recordings;
-use autoradio_runtime::watched::WatchExt;
-use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
+use autoradio_runtime::{
+    connection_limits::FairLimiter, problems::Problems, supervisor::Supervisor, watched::WatchExt,
+};
 use autoradio_sources::FallbackFiller;
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio::sync::watch;
@@ -57,7 +58,11 @@ pub struct Context {
     pub data: Data,
     /// The public page and the now-playing API.
     pub public: Public,
-    /// Counters and gauges.
+    /// Current problems of this node and of its mounts.
+    pub problems: Problems,
+    /// Current mistakes in this node's configuration. They are separate from other problems, because public pages must
+    /// not show them.
+    pub config_mistakes: Problems,
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
@@ -74,22 +79,16 @@ impl Context {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
         let supervisor = Supervisor::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
         let (peers, clock) = (raft.peers().clone(), raft.clock().clone());
-        let https = autoradio_https::Context {
-            raft: raft.clone(),
-            view: view.clone(),
-            files: config.https.files.clone(),
-            self_signed_file: config.https.is_always_open.then(|| config.data_dir.join("self-signed.pem")),
-            certificate: PublicCertificate::default(),
-            problems: autoradio_https::Problems::default(),
-        };
+        let (problems, config_mistakes) = (Problems::default(), Problems::default());
+        let https = https_context(&config, &raft, &view);
         let files = autoradio_files::Context {
             data_dir: config.data_dir.clone(),
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
             clock: clock.clone(),
-            problems: metrics.stream.problems.clone(),
-            notices: metrics.stream.config_mistakes.clone(),
+            problems: problems.clone(),
+            notices: config_mistakes.clone(),
             guard: DeletionGuard::new(raft.clone()),
             supervisor: supervisor.clone(),
         };
@@ -128,6 +127,8 @@ impl Context {
             downloads,
             data,
             public,
+            problems,
+            config_mistakes,
             metrics,
             stop,
             tasks,
@@ -167,6 +168,17 @@ pub(crate) fn admin_handle(state: watch::Receiver<NodeState>) -> NodeHandle {
     NodeHandle::new(move || state.value().map(|context| context.admin()))
 }
 
+fn https_context(config: &Config, raft: &RaftHandle, view: &ViewHandle) -> autoradio_https::Context {
+    autoradio_https::Context {
+        raft: raft.clone(),
+        view: view.clone(),
+        files: config.https.files.clone(),
+        self_signed_file: config.https.is_always_open.then(|| config.data_dir.join("self-signed.pem")),
+        certificate: PublicCertificate::default(),
+        problems: autoradio_https::Problems::default(),
+    }
+}
+
 fn playout(files: &autoradio_files::Context, logs: &MountLogs, metrics: &Metrics) -> Playout {
     Playout::new(autoradio_playout::Context {
         data_dir: files.data_dir.clone(),
@@ -176,7 +188,7 @@ fn playout(files: &autoradio_files::Context, logs: &MountLogs, metrics: &Metrics
         clock: files.clock.clone(),
         logs: logs.clone(),
         library: Library::new(files.clone(), metrics.playout.tracks.clone()),
-        problems: metrics.stream.problems.clone(),
+        problems: files.problems.clone(),
         metrics: metrics.playout.clone(),
         supervisor: files.supervisor.clone(),
     })
@@ -201,7 +213,7 @@ fn sources_context(
         transcoders: autoradio_sources::Transcoders::default(),
         intros: autoradio_sources::Intros::default(),
         rendition_formats: autoradio_sources::RenditionFormats::default(),
-        problems: metrics.stream.problems.clone(),
+        problems: files.problems.clone(),
         metrics: metrics.sources.clone(),
         tasks: tasks.clone(),
         supervisor: files.supervisor.clone(),
@@ -223,6 +235,7 @@ fn stream_context(
         clock: sources.clock.clone(),
         logs: sources.logs.clone(),
         gap_filler: Arc::new(FallbackFiller(sources.clone())),
+        problems: sources.problems.clone(),
         metrics: metrics.stream.clone(),
         stop: stop.clone(),
         tasks: sources.tasks.clone(),
@@ -267,7 +280,7 @@ fn history_context(
         view: http.view.clone(),
         peers: http.peers.clone(),
         observer: http.reporter.history.clone(),
-        problems: metrics.stream.problems.clone(),
+        problems: files.problems.clone(),
         notices: files.notices.clone(),
         guard: files.guard.clone(),
         metrics: metrics.history.clone(),
@@ -286,7 +299,7 @@ fn access_context(config: &Config, stream: &autoradio_stream::Context, metrics: 
         view: stream.view.clone(),
         peers: stream.peers.clone(),
         audience: stream.logs.audience().clone(),
-        problems: metrics.stream.problems.clone(),
+        problems: stream.problems.clone(),
         metrics: metrics.access.clone(),
         stop: stream.stop.clone(),
         tasks: stream.tasks.clone(),
@@ -331,6 +344,7 @@ fn http_context(
         peers: stream.peers,
         clock: stream.clock,
         logs: stream.logs,
+        problems: stream.problems,
         stop: stream.stop,
         tasks: stream.tasks,
         supervisor: stream.supervisor,

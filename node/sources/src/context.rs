@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
-use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
-use autoradio_stream::{logs::MountLogs, problems::Problems};
+use autoradio_runtime::{child::ProgramMode, problems::Problems, supervisor::Supervisor};
+use autoradio_stream::logs::MountLogs;
 use tokio_util::task::TaskTracker;
 
 use crate::{FilePositions, Intros, Metrics, RenditionFormats, TranscoderChoice, Transcoders};

@@ -49,7 +49,7 @@ pub(super) async fn start(
         tasks: context.tasks.clone(),
         supervisor: context.supervisor.clone(),
     });
-    let (raft, view, problems) = (context.raft.clone(), context.view.clone(), context.metrics.stream.problems.clone());
+    let (raft, view, problems) = (context.raft.clone(), context.view.clone(), context.problems.clone());
     autoradio_directory::start(autoradio_directory::Context { raft, view, problems }, &context.supervisor);
     let alerts = autoradio_alerts::Context {
         data_dir: config.data_dir.clone(),
@@ -98,7 +98,7 @@ fn start_upkeep(context: &Context) {
 /// Starts the jobs that need the whole administration API.
 fn start_admin_jobs(context: &Context) {
     context.supervisor.supervise("nightly backup", context.clone(), |context, stop| {
-        let backups = autoradio_admin::run_nightly_backups(context.admin(), context.metrics.stream.problems.clone());
+        let backups = autoradio_admin::run_nightly_backups(context.admin(), context.problems.clone());
         Box::pin(async move {
             stop.run_until_cancelled(backups).await;
         })
@@ -116,7 +116,7 @@ fn icecast_context(context: &Context) -> autoradio_icecast::Context {
         config: Arc::new(context.config.icecast()),
         view: context.view.clone(),
         logs: context.http.logs.clone(),
-        problems: context.metrics.stream.problems.clone(),
+        problems: context.problems.clone(),
         metrics: context.metrics.icecast.clone(),
         stop: context.stop.clone(),
         handover: context.http.handover.frozen.clone(),

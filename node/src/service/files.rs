@@ -58,8 +58,7 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
                 Instant::now() + backoff.next_delay()
             });
         }
-        let problems =
-            daemon.watch_context().value().ok().map(|context| context.metrics.stream.config_mistakes.clone());
+        let problems = daemon.watch_context().value().ok().map(|context| context.config_mistakes.clone());
         mistakes.show(problems.as_ref());
         autoradio_runtime::aligned::sleep(POLL_INTERVAL).await;
     }

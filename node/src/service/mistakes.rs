@@ -1,6 +1,6 @@
 //! Shows mistakes in the configuration files in `radioctl status`, until they are corrected.
 
-use autoradio_stream::problems::{Problem, Problems, Scope};
+use autoradio_runtime::problems::{Problem, Problems, Scope};
 
 /// Maximum number of configuration mistakes shown. It is small because the mistakes are part of the load report, which
 /// goes to every node each second.

@@ -60,9 +60,9 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         unreached: ctx.peers.reachability().unreached(),
         links: ctx.peers.links(),
         replication_lag_ms: ctx.http.logs.replication().lag_ms(),
-        problems: metrics.stream.problems.of_node(),
-        mount_warnings: metrics.stream.problems.of_mounts(),
-        config_mistakes: metrics.stream.config_mistakes.of_node(),
+        problems: ctx.problems.of_node(),
+        mount_warnings: ctx.problems.of_mounts(),
+        config_mistakes: ctx.config_mistakes.of_node(),
         icecast_takes_sources: true,
         extra_ports: ctx.http.extra_ports.ports(),
         rtmp_port: ctx

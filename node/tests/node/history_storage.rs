@@ -55,7 +55,7 @@ async fn wait_for_warning(context: &Context, parts: [&str; 2]) {
 }
 
 fn has_problem(context: &Context, text: &str) -> bool {
-    context.metrics.stream.problems.all().iter().any(|problem| problem.contains(text))
+    context.problems.all().iter().any(|problem| problem.contains(text))
 }
 
 async fn wait_for_role(context: &Context, role: HistoryRole) {

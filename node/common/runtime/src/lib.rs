@@ -23,6 +23,7 @@ pub mod open_files;
 pub mod pace;
 pub mod port_owner;
 pub mod port_service;
+pub mod problems;
 pub mod response_guard;
 pub mod socket_unit;
 pub mod supervisor;

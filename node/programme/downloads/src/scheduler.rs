@@ -9,8 +9,7 @@ use autoradio_machine::{
     Catalog, UniqueId,
     library::{Download, LibraryWrite},
 };
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{aligned, problems::Scope};
 use autoradio_text::Action;
 use autoradio_timetable::time_zone;
 use futures_util::{FutureExt, future::BoxFuture};

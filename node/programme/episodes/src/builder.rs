@@ -9,8 +9,7 @@ use autoradio_files::{Notice, rules::copies::nodes_before};
 use autoradio_machine::library::BroadcastKey;
 use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_recording::makes_episodes;
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{aligned, problems::Scope};
 
 use crate::{
     Context,

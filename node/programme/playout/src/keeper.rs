@@ -8,8 +8,8 @@ use autoradio_placement::{
     failover::music::{self, Lateness, MusicShortfall, keepers},
     nodes::eligibility::is_alive,
 };
-use autoradio_runtime::aligned;
-use autoradio_stream::{logs::LiveMount, problems::Scope};
+use autoradio_runtime::{aligned, problems::Scope};
+use autoradio_stream::logs::LiveMount;
 use autoradio_text::Action;
 use tokio::time::Instant;
 

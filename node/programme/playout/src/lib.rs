@@ -35,8 +35,8 @@ use autoradio_placement::failover::{
     fallback::{has_waiting_source, waiting_djs},
     music::{MusicShortfall, SHORTFALLS_MAX},
 };
-use autoradio_runtime::supervisor::Supervisor;
-use autoradio_stream::{logs::MountLogs, problems::Problems};
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
+use autoradio_stream::logs::MountLogs;
 use autoradio_timetable::{UnknownTimeZone, cached_time_zone};
 use jiff::tz::TimeZone;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};

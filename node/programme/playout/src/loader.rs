@@ -6,8 +6,7 @@ use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 use autoradio_files::{Locked, Notice};
 use autoradio_machine::MountName;
 use autoradio_placement::failover::music;
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{aligned, problems::Scope};
 
 use crate::{
     Context,

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
-use autoradio_runtime::supervisor::Supervisor;
-use autoradio_stream::problems::Problems;
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 
 use crate::data::DeletionGuard;

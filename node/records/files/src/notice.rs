@@ -1,6 +1,6 @@
 //! A line in `radioctl status` whose text can change.
 
-use autoradio_stream::problems::{Problem, Problems, Scope};
+use autoradio_runtime::problems::{Problem, Problems, Scope};
 
 /// Shows at most one problem. Only the first text of a problem is logged, because later texts just update its figures.
 #[derive(Debug, Default)]

@@ -10,8 +10,7 @@ use autoradio_files::{
 };
 use autoradio_history_db::Error;
 use autoradio_machine::Setting;
-use autoradio_runtime::supervisor::Supervisor;
-use autoradio_stream::problems::Problems;
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
 use jiff::tz::TimeZone;
 
 use crate::Metrics;

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_placement::deadline::REVIEW_INTERVAL;
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{aligned, problems::Scope};
 
 use super::{intros, renditions::Renditions, silence_check};
 use crate::Context;

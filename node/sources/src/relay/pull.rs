@@ -5,12 +5,14 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_placement::routing::relay_address::check_destination;
-use autoradio_runtime::backoff::{Backoff, jittered};
+use autoradio_runtime::{
+    backoff::{Backoff, jittered},
+    problems::{Problem, Scope},
+};
 use autoradio_stream::{
     Context,
     logs::LiveMount,
     origin::{Claims, release},
-    problems::{Problem, Scope},
 };
 use autoradio_text::{redact, sanitize};
 use tokio::{
@@ -183,7 +185,7 @@ impl Puller<'_> {
         self.problem.send_replace(reason.map(|reason| {
             let reason: String = sanitize::line(&redact::urls_in(reason)).chars().take(REASON_CHARS_MAX).collect();
             let text = format!("the relay of the show {show:?} on {mount} has failed: {reason}");
-            ctx.metrics.problems.show(Scope::Mount(mount.clone()), &text)
+            ctx.problems.show(Scope::Mount(mount.clone()), &text)
         }));
     }
 

@@ -9,13 +9,13 @@ use std::{
 use autoradio_machine::{MountName, Transcode};
 use autoradio_media::{Container, Encoding, FormatTracker, NumberedItem, Position, StreamItem};
 use autoradio_placement::deadline::{POLL_INTERVAL, REVIEW_INTERVAL};
+use autoradio_runtime::problems::Scope;
 use autoradio_stream::{
     Context,
     convert::{ConvertError, Converter},
     ingest::{Credentials, Ingest, PublishRequest},
     logs::LiveMount,
     origin::Body,
-    problems::Scope,
 };
 use tokio::{
     io::{AsyncWriteExt, DuplexStream, duplex},
@@ -79,7 +79,7 @@ async fn wait_for_audio(ctx: &Context, input: &LiveMount) -> bool {
             Some(Container::Bytes) => {
                 problem.get_or_insert_with(|| {
                     let text = format!("cannot transcode {}: {}", input.name(), ConvertError::UnknownContainer);
-                    ctx.metrics.problems.raise(Scope::Mount(input.name().clone()), &text)
+                    ctx.problems.raise(Scope::Mount(input.name().clone()), &text)
                 });
             }
             Some(_) => return true,

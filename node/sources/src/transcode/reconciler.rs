@@ -13,10 +13,10 @@ use autoradio_placement::{
     deadline::POLL_INTERVAL,
     failover::transcode::{Vacancy, claim_delay, vacancies},
 };
+use autoradio_runtime::problems::{Problem, Scope};
 use autoradio_stream::{
     ingest::Ingest,
     mount_index::{Dependents, Mounts, changes},
-    problems::{Problem, Scope},
 };
 use tokio::{
     task::JoinHandle,

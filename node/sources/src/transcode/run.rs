@@ -6,8 +6,8 @@ use std::{
 };
 
 use autoradio_placement::deadline::POLL_INTERVAL;
-use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
-use autoradio_stream::{convert::ConvertError, ingest::Ingest, problems::Scope};
+use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password, problems::Scope};
+use autoradio_stream::{convert::ConvertError, ingest::Ingest};
 use tokio::time::sleep;
 
 use super::{

@@ -12,11 +12,12 @@ use std::{
 use autoradio_events::http_client::{FORM, HttpClient, Post, PostError};
 use autoradio_icy::response::ResponseHead;
 use autoradio_machine::{Catalog, Mount, MountName};
-use autoradio_runtime::{backoff::Backoff, connection_limits::FairLimiter};
-use autoradio_stream::{
-    logs::{Departure, Grant},
+use autoradio_runtime::{
+    backoff::Backoff,
+    connection_limits::FairLimiter,
     problems::{Problem, Scope},
 };
+use autoradio_stream::logs::{Departure, Grant};
 use autoradio_text::redact;
 use tokio::{
     runtime::Handle,

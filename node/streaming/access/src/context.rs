@@ -3,8 +3,8 @@
 use std::{net::IpAddr, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::supervisor::Supervisor;
-use autoradio_stream::{logs::Audience, problems::Problems};
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
+use autoradio_stream::logs::Audience;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::Metrics;

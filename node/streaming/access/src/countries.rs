@@ -12,8 +12,10 @@ use std::{
 };
 
 use arc_swap::ArcSwapOption;
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::{Problem, Scope};
+use autoradio_runtime::{
+    aligned,
+    problems::{Problem, Scope},
+};
 use autoradio_text::Action;
 use maxminddb::{LookupResult, PathElement::Key, Reader, WithinOptions};
 use tokio::{

@@ -4,8 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::http_client::{FORM, HttpClient, Post, PostError};
 use autoradio_machine::MountName;
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::{Problem, Scope};
+use autoradio_runtime::{
+    aligned,
+    problems::{Problem, Scope},
+};
 use autoradio_text::redact;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};

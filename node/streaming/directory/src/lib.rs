@@ -9,8 +9,7 @@ mod rules;
 mod store;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
-use autoradio_runtime::supervisor::Supervisor;
-use autoradio_stream::problems::Problems;
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
 
 /// The handles that the announcer uses. Cheap to clone.
 #[derive(Clone)]

@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use autoradio_cluster::view::ViewHandle;
-use autoradio_runtime::{child::ProgramMode, open_files::ConnectionLimits, supervisor::Supervisor};
-use autoradio_stream::{logs::MountLogs, problems::Problems};
+use autoradio_runtime::{child::ProgramMode, open_files::ConnectionLimits, problems::Problems, supervisor::Supervisor};
+use autoradio_stream::logs::MountLogs;
 use tokio_util::sync::CancellationToken;
 
 use crate::Metrics;

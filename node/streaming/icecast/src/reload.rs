@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{backoff::Backoff, problems::Scope};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},

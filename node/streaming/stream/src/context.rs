@@ -6,7 +6,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view:
 use autoradio_machine::Level;
 use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::deadline::Deadline;
-use autoradio_runtime::supervisor::Supervisor;
+use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
 use autoradio_text::Title;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -34,7 +34,7 @@ pub struct Context {
     pub logs: MountLogs,
     /// Provides the fallbacks' audio for gaps in the logs.
     pub gap_filler: Arc<dyn GapFiller>,
-    /// The metrics of this crate.
+    pub problems: Problems,
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,

@@ -18,7 +18,6 @@ mod metrics;
 pub mod mount_index;
 mod mount_lookup;
 pub mod origin;
-pub mod problems;
 pub mod rejections;
 mod replication;
 mod show_tracker;

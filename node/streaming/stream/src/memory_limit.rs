@@ -5,14 +5,16 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_placement::deadline::REVIEW_INTERVAL;
-use autoradio_runtime::aligned;
+use autoradio_runtime::{
+    aligned,
+    problems::{Problem, Scope},
+};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     context::Context,
     logs::{Floor, LiveMount},
-    problems::{Problem, Scope},
 };
 
 /// How long the problem stays in the status after the last shrinking. Buffers grow in steps of one HLS segment.
@@ -48,9 +50,8 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             let (video, audio): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|live| live.is_video(&view));
             if let Some(largest) = video.iter().max_by_key(|live| live.feeds().buffer_bytes().iter().sum::<usize>()) {
                 let shortage = shrink(&video, limit.saturating_sub(bytes_of(&audio)));
-                let raise = || {
-                    ctx.metrics.problems.raise(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()))
-                };
+                let raise =
+                    || ctx.problems.raise(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()));
                 match &mut shown {
                     Some((known, at, _)) if *known == shortage => *at = Instant::now(),
                     Some((known, ..)) if *known > shortage => {}

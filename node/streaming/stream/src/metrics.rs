@@ -5,7 +5,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use crate::{problems::Problems, rejections::Rejections};
+use crate::rejections::Rejections;
 
 /// The Prometheus metrics of this crate.
 #[derive(Debug, Default)]
@@ -14,11 +14,6 @@ pub struct Metrics {
     pub sources_silent_total: Counter,
     /// Times that a source of a mount with `--silence-after` stayed connected but stopped sending.
     pub sources_frozen_total: Counter,
-    /// Current problems of this node and of its mounts.
-    pub problems: Problems,
-    /// Current mistakes in this node's configuration. They are separate from other problems, because public pages must
-    /// not show them.
-    pub config_mistakes: Problems,
     /// The sources that this node has recently rejected.
     pub rejections: Rejections,
     /// Bytes received from sources.

@@ -90,7 +90,7 @@ async fn follow(url: &str) -> (TcpStream, String) {
 
 /// Waits until the node's status has a problem with this text, or until it has none.
 async fn wait_for_problem(context: &Context, text: &str, is_shown: bool) {
-    let shows = || context.metrics.stream.problems.all().iter().any(|problem| problem.contains(text));
+    let shows = || context.problems.all().iter().any(|problem| problem.contains(text));
     eventually(text, async || (shows() == is_shown).then_some(())).await;
 }
 

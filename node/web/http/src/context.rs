@@ -8,7 +8,9 @@ use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
 use autoradio_library::Library;
-use autoradio_runtime::{connection_limits::FairLimiter, open_files::ConnectionLimits, supervisor::Supervisor};
+use autoradio_runtime::{
+    connection_limits::FairLimiter, open_files::ConnectionLimits, problems::Problems, supervisor::Supervisor,
+};
 use autoradio_sources::{Intros, Transcoders};
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -83,7 +85,7 @@ pub struct Context {
     pub intros: Intros,
     /// The state of the local Icecast.
     pub icecast_state: SharedState,
-    /// The metrics of this crate.
+    pub problems: Problems,
     pub metrics: Arc<Metrics>,
     /// Receives events and access log entries.
     pub reporter: Arc<Reporter>,

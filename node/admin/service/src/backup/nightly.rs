@@ -9,8 +9,7 @@ use autoradio_files::{
 };
 use autoradio_machine::NodeId;
 use autoradio_placement::{ClusterView, nodes::eligibility::is_alive, settings::ArchiveSettings};
-use autoradio_runtime::{aligned, backoff::Backoff};
-use autoradio_stream::problems::Problems;
+use autoradio_runtime::{aligned, backoff::Backoff, problems::Problems};
 use autoradio_text::duration::DAY_MS;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;

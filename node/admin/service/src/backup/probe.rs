@@ -4,8 +4,7 @@ use std::{io, pin::pin, time::Duration};
 
 use autoradio_files::{Notice, data::LastBackup};
 use autoradio_machine::hex_id;
-use autoradio_runtime::{aligned, object_folder::ObjectFolder};
-use autoradio_stream::problems::Problems;
+use autoradio_runtime::{aligned, object_folder::ObjectFolder, problems::Problems};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout},

@@ -8,7 +8,7 @@ use std::{
 use autoradio_files::{DataError, Kind, Notice, ObjectFiles, Policy, layout::Day};
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_placement::nodes::eligibility::is_alive;
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::problems::Scope;
 
 use super::forecast::PendingSetting;
 use crate::{

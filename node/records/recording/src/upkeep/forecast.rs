@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_files::Kind;
 use autoradio_machine::{MountName, UniqueId};
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::problems::Scope;
 use autoradio_text::duration;
 
 use crate::{

@@ -128,7 +128,7 @@ impl Converter {
         };
         let (input_sender, inputs) = mpsc::channel(INPUT_FRAMES_MAX);
         let (outputs, output_receiver) = mpsc::channel(OUTPUTS_MAX);
-        let (mount, problems) = (mount.clone(), ctx.metrics.problems.clone());
+        let (mount, problems) = (mount.clone(), ctx.problems.clone());
         let process = Process { mount, problems, demuxer, target: target.clone(), inputs, outputs };
         Ok(Self {
             target,

@@ -3,7 +3,10 @@
 use autoradio_description::StreamDescription;
 use autoradio_machine::MountName;
 use autoradio_media::{Cut, Encoding, Parser};
-use autoradio_runtime::child::Ffmpeg;
+use autoradio_runtime::{
+    child::Ffmpeg,
+    problems::{Problem, Problems, Scope},
+};
 use bytes::{Bytes, BytesMut};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -12,7 +15,6 @@ use tokio::{
 };
 
 use super::{choose_encoding, converter::OUTPUT_TIMEOUT, leveller::levelled, rules::Target};
-use crate::problems::{Problem, Problems, Scope};
 
 /// Makes ffmpeg start after the first frames. By default it would first read five seconds of audio.
 const INPUT_OPTIONS: &str = "-probesize 32 -analyzeduration 1";

@@ -6,15 +6,15 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{Cut, FrameKind};
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{
+    backoff::Backoff,
+    problems::{Problem, Problems, Scope},
+};
 use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::silence_meter::SilenceMeter;
-use crate::{
-    Metrics,
-    problems::{Problem, Scope},
-};
+use crate::{Context, Metrics};
 
 /// The minimum time without data before a source counts as frozen. Some encoders pause almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
@@ -34,6 +34,7 @@ enum Fault {
 /// The health of one source.
 pub(super) struct SourceHealth {
     metrics: Arc<Metrics>,
+    problems: Problems,
     mount: MountName,
     /// The mount's `--silence-after`.
     after: Option<Duration>,
@@ -47,10 +48,19 @@ pub(super) struct SourceHealth {
 }
 
 impl SourceHealth {
-    pub(super) fn new(metrics: Arc<Metrics>, mount: MountName) -> Self {
-        let (next_start, backoff) = (Instant::now(), Backoff::new(RESTART_BACKOFF.0, RESTART_BACKOFF.1));
-        let reading = Ok(Duration::ZERO);
-        Self { metrics, mount, after: None, header: None, meter: None, reading, next_start, backoff, fault: None }
+    pub(super) fn new(ctx: &Context, mount: MountName) -> Self {
+        Self {
+            metrics: ctx.metrics.clone(),
+            problems: ctx.problems.clone(),
+            mount,
+            after: None,
+            header: None,
+            meter: None,
+            reading: Ok(Duration::ZERO),
+            next_start: Instant::now(),
+            backoff: Backoff::new(RESTART_BACKOFF.0, RESTART_BACKOFF.1),
+            fault: None,
+        }
     }
 
     /// Whether the mount has silence detection enabled.
@@ -131,6 +141,6 @@ impl SourceHealth {
             }
             Fault::Unknown(why) => format!("silence on {mount} cannot be detected: {why}"),
         };
-        metrics.problems.raise(Scope::Mount(mount.clone()), &message)
+        self.problems.raise(Scope::Mount(mount.clone()), &message)
     }
 }

@@ -108,7 +108,7 @@ impl Pump {
         }
         let now = claims.context().logs.clock().now();
         let intake = Intake::new(Detector::new(&origin.content_type), now);
-        let health = SourceHealth::new(claims.context().metrics.clone(), live.name().clone());
+        let health = SourceHealth::new(claims.context(), live.name().clone());
         let standby = output.writer().is_none().then(|| Standby::new(&live, &origin.dj, now));
         Self {
             claims,

@@ -6,8 +6,7 @@ use autoradio_media::{
     Cut, FrameKind,
     video::{Monitor, Warning},
 };
-
-use crate::problems::{Problem, Problems, Scope};
+use autoradio_runtime::problems::{Problem, Problems, Scope};
 
 /// Checks one source, whether or not it is on air.
 #[derive(Default)]

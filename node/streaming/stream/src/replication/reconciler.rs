@@ -12,7 +12,10 @@ use autoradio_placement::{
     deadline::{CHECK_INTERVAL, POLL_INTERVAL, millis},
     replication::followers::FollowedMounts,
 };
-use autoradio_runtime::aligned;
+use autoradio_runtime::{
+    aligned,
+    problems::{Problem, Scope},
+};
 use futures_util::FutureExt;
 use tokio::{
     sync::Semaphore,
@@ -26,10 +29,7 @@ use super::{
     history,
     video_pause::{Lags, VideoPause},
 };
-use crate::{
-    context::Context,
-    problems::{Problem, Scope},
-};
+use crate::context::Context;
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const TREE_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
@@ -131,7 +131,7 @@ impl VideoState {
         }
         self.problem.get_or_insert_with(|| {
             ctx.metrics.video_pauses_total.inc();
-            ctx.metrics.problems.raise(
+            ctx.problems.raise(
                 Scope::Node,
                 "replication of video is paused, because audio from other nodes arrived late; add bandwidth between \
                  the nodes, or lower the video's bit rate",

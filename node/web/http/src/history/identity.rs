@@ -6,9 +6,8 @@ use autoradio_access::{Access, Anonymizer};
 use autoradio_events::history::{Client, Identify, Identity};
 use autoradio_machine::MountName;
 use autoradio_media::MountLog;
-use autoradio_runtime::aligned;
+use autoradio_runtime::{aligned, problems::Scope};
 use autoradio_stream::logs::MountLogs;
-use autoradio_stream::problems::Scope;
 
 use super::player_family;
 use crate::context::Context;
@@ -66,7 +65,7 @@ async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
             Ok(()) => problem = None,
             Err(error) => {
                 let message = format!("the listener history waits for its hash key, which cannot be stored: {error}");
-                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise(Scope::Node, &message));
+                problem.get_or_insert_with(|| ctx.problems.raise(Scope::Node, &message));
             }
         }
         aligned::sleep(POLL_INTERVAL).await;

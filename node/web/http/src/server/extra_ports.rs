@@ -10,9 +10,8 @@ use std::{
 
 use autoradio_machine::{Revision, alias};
 use autoradio_placement::routing::extra_ports::{Protocol, WantedPorts};
-use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, inherited, port_owner};
-use autoradio_stream::problems::Scope;
+use autoradio_runtime::{problems::Scope, watched::WatchReceiverExt};
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::{
     task::{AbortHandle, JoinSet},
@@ -160,7 +159,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
             };
             let reason = port_owner::explain(address, error).await;
             let message = format!("cannot listen on {address} for {purpose}: {reason}; retrying until it succeeds");
-            problem = Some(ctx.claims.context().metrics.problems.raise(Scope::Node, &message));
+            problem = Some(ctx.problems.raise(Scope::Node, &message));
         }
         sleep(RETRY_INTERVAL).await;
     }

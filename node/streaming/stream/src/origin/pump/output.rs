@@ -165,7 +165,7 @@ impl Output {
                 }
             }
             let StreamState { codec, header, .. } = &self.stream;
-            self.video_check.push(&ctx.metrics.problems, self.live.name(), codec, header.as_ref(), cut);
+            self.video_check.push(&ctx.problems, self.live.name(), codec, header.as_ref(), cut);
         }
         self.regulator.push(self.live.playout().now(), item, self.last_buffer);
     }

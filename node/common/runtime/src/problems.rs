@@ -2,14 +2,13 @@
 
 use std::sync::{Arc, Mutex, Weak};
 
-use autoradio_machine::MountName;
+use autoradio_text::MountName;
 
 /// Maximum number of problems reported for the node, and for its mounts, because the load report goes to every node
 /// each second.
 const REPORTED_MAX: usize = 20;
 const UNPOISONED: &str = "the problem list lock is not poisoned";
 
-/// The subject of a problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// The node itself, such as its disk or a port. The cluster is degraded.
