@@ -60,7 +60,7 @@ impl Puller<'_> {
         };
         let (live, began) = (self.live.clone(), Instant::now());
         let kind = if station.is_segmented { SourceKind::Segmented } else { SourceKind::Live };
-        let pump = Pump::start(self.claims.clone(), live, control, (origin, None), on_air, kind).await.skip_overlap();
+        let pump = Pump::start(self.claims.clone(), live, control, origin, None, on_air, kind).await.skip_overlap();
         let pump = if is_covered { pump.covered() } else { pump };
         let mut pump = if station.is_segmented { pump.with_even_pace(HLS_LEAD_MAX) } else { pump };
         let after = {

@@ -163,7 +163,7 @@ impl Puller<'_> {
         self.aired_ms = Some(began_ms);
         self.show_failure(None);
         let (claims, live) = (self.claims.clone(), self.live.clone());
-        let pump = Pump::start(claims, live, control, (origin, None), Some((handle, held)), SourceKind::File).await;
+        let pump = Pump::start(claims, live, control, origin, None, Some((handle, held)), SourceKind::File).await;
         let mut pump = if is_takeover { pump.skip_overlap() } else { pump };
         let ((mut audio, pipe), mut body) = (duplex(PIPE_BYTES), Body::unbatched());
         let elapsed = Duration::from_millis(self.ctx().clock.now_ms().saturating_sub(began_ms));

@@ -82,7 +82,7 @@ impl Publisher {
                 (None, false)
             }
         };
-        let mut pump = Pump::start(claims.clone(), live, control, (origin, login), on_air, kind).await;
+        let mut pump = Pump::start(claims.clone(), live, control, origin, login, on_air, kind).await;
         pump.note_admission(began.elapsed());
         Publication { claims, mount, from, pump: if is_covered { pump.covered() } else { pump }, titles }
     }

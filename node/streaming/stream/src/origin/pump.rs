@@ -95,7 +95,8 @@ impl Pump {
         claims: Claims,
         live: Arc<LiveMount>,
         control: SourceControl,
-        (origin, login): (Origin, Option<Login>),
+        origin: Origin,
+        login: Option<Login>,
         on_air: Option<(SourceHandle, HeldClaim)>,
         kind: SourceKind,
     ) -> Self {
@@ -136,7 +137,7 @@ impl Pump {
 
     /// Records how long the source has waited to be admitted, unless the mount has played nothing in that time.
     pub(crate) fn note_admission(&mut self, wait: Duration) {
-        if self.live.playout().deficit() < Some(wait) {
+        if self.live.playout().deficit().is_none_or(|deficit| deficit < wait) {
             self.output.regulator().note_admission(wait);
         }
     }
@@ -244,7 +245,8 @@ impl Pump {
             .map(aligned::next);
         // The gap before a new source is measured once. Any backlog that is read later would become delay.
         let has_gap = || {
-            self.live.playout().deficit() >= Some(SENDING_WITHIN) && !self.live.has_run_out(self.output.player_buffer())
+            self.live.playout().deficit().is_some_and(|deficit| deficit >= SENDING_WITHIN)
+                && !self.live.has_run_out(self.output.player_buffer())
         };
         let reads_all = due.is_some() || (self.is_on_air() && !self.output.is_playing() && has_gap());
         for reads in 1.. {
@@ -294,7 +296,9 @@ impl Pump {
         if self.intake.assume_format(&self.origin.content_type) {
             self.begin_stream();
         }
-        self.numbering.iter_mut().for_each(|numbering| numbering.set_received(next));
+        if let Some(numbering) = &mut self.numbering {
+            numbering.set_received(next);
+        }
         match item {
             StreamItem::Cut(cut) => {
                 self.intake.inspect_frame(&cut);
@@ -327,7 +331,7 @@ impl Pump {
     /// Queues the given frames and any frames that were held back, except those that the log already has.
     fn push_cuts(&mut self, cuts: Vec<Cut>) {
         let (cuts, left_out_ms) = self.intake.admit(cuts);
-        if left_out_ms > Some(0) || self.intake.is_skipping() {
+        if left_out_ms.is_some_and(|ms| ms > 0) || self.intake.is_skipping() {
             self.output.regulator().expect_backlog();
         }
         if let Some(left_out_ms @ 1..) = left_out_ms {

@@ -66,7 +66,7 @@ impl Pump {
     /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
     pub async fn resume(claims: Claims, live: Arc<LiveMount>, control: SourceControl, saved: SavedPump) -> Self {
         let SavedPump { epoch, is_on_air, header, title, codec, .. } = saved;
-        let mut pump = Self::start(claims, live, control, (saved.origin, saved.login), None, SourceKind::Live).await;
+        let mut pump = Self::start(claims, live, control, saved.origin, saved.login, None, SourceKind::Live).await;
         pump.intake.restore(saved.detector, saved.parser, saved.icy);
         pump.output.restore(StreamState { epoch, header: header.clone(), title, codec });
         if let Some(source) = saved.converted {
