@@ -136,7 +136,20 @@ impl Context {
         }
     }
 
-    /// The context of the administration API.
+    pub(crate) fn backup(&self) -> autoradio_backup::Context {
+        autoradio_backup::Context {
+            name: self.config.name.clone(),
+            raft: self.raft.clone(),
+            view: self.view.clone(),
+            clock: self.clock.clone(),
+            data: self.data.clone(),
+            library: self.sources.playout.library().clone(),
+            problems: self.problems.clone(),
+            life: self.metrics.life.clone(),
+            stop: self.stop.clone(),
+        }
+    }
+
     pub(crate) fn admin(&self) -> autoradio_admin::Context {
         autoradio_admin::Context {
             name: self.config.name.clone(),
@@ -152,6 +165,7 @@ impl Context {
             playout: self.sources.playout.clone(),
             downloads: self.downloads.clone(),
             data: self.data.clone(),
+            backup: self.backup(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
             stop: self.stop.clone(),

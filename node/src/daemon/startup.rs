@@ -95,10 +95,9 @@ fn start_upkeep(context: &Context) {
     });
 }
 
-/// Starts the jobs that need the whole administration API.
 fn start_admin_jobs(context: &Context) {
     context.supervisor.supervise("nightly backup", context.clone(), |context, stop| {
-        let backups = autoradio_admin::run_nightly_backups(context.admin(), context.problems.clone());
+        let backups = autoradio_backup::run_nightly_backups(context.backup());
         Box::pin(async move {
             stop.run_until_cancelled(backups).await;
         })

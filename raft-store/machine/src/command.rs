@@ -274,6 +274,14 @@ pub struct Compare {
     pub target: CompareTarget,
 }
 
+impl Compare {
+    /// A comparison that succeeds if the key has not been written after `revision`.
+    #[must_use]
+    pub fn unchanged_since(key: Bytes, revision: Revision) -> Self {
+        Self { key, range_end: Bytes::new(), result: CompareResult::Less, target: CompareTarget::Mod(revision + 1) }
+    }
+}
+
 /// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Op {

@@ -16,6 +16,9 @@ pub const ACME_CHALLENGE_KEY: &str = "autoradio/jobs/acme/challenge";
 /// Holds the key authorizations of HTTP-01, one per line, while the leader orders a certificate.
 pub const ACME_HTTP_CHALLENGE_KEY: &str = "autoradio/jobs/acme/http-challenge";
 
+/// The record of `radioctl import` has one key below this prefix for each imported item.
+pub const IMPORTS_PREFIX: &str = "autoradio/jobs/imports/";
+
 /// The stored value of a transcoding claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcoder {

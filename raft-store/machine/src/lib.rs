@@ -91,8 +91,8 @@ pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use identity::{Identity, MountIdentity, Reassignment, UniqueId};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{
-    ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY, TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding,
-    release_transcoding,
+    ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY, IMPORTS_PREFIX, TRANSCODERS_PREFIX, Transcoder, Transcoding,
+    claim_transcoding, release_transcoding,
 };
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};

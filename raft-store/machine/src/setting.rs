@@ -5,7 +5,10 @@ mod parse;
 
 use std::{collections::BTreeMap, fmt};
 
-use autoradio_text::duration::{self, DurationError};
+use autoradio_text::{
+    duration::{self, DurationError},
+    redact,
+};
 use bytes::Bytes;
 
 pub use kept_runs::KeptRuns;
@@ -196,6 +199,12 @@ impl Setting {
     #[must_use]
     pub const fn is_secret(self) -> bool {
         matches!(self, Self::AcmeEab | Self::ArchiveCredentials | Self::BackupCredentials)
+    }
+
+    /// A value of this setting without its secrets.
+    #[must_use]
+    pub fn shown(self, value: &str) -> String {
+        if self.is_secret() && !value.is_empty() { redact::HIDDEN.into() } else { redact::urls_in(value) }
     }
 
     /// The setting's name, as used in its key, in radioctl and in the daemon's option.

@@ -5,7 +5,7 @@ pub(crate) mod plan;
 mod tests;
 
 use autoradio_cluster::caller::Requester;
-use autoradio_machine::{Catalog, DeleteRequest, Op, PutRequest, Revision, TxnRequest};
+use autoradio_machine::{Catalog, Compare, DeleteRequest, Op, PutRequest, Revision, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{
     AliasInfo, AliasList, DeleteAliasesRequest, EditAliasRequest, ListAliasesRequest, PutAliasesReply,
@@ -17,7 +17,7 @@ use tonic::{Request, Response, Status};
 use self::plan::{Step, describe};
 use crate::{
     context::{Context, NodeHandle},
-    mounts::{self, transact, unchanged_since},
+    mounts::{self, transact},
     service::{AdminService, parse, view_now},
 };
 
@@ -100,7 +100,7 @@ pub(crate) async fn write(
     let mut txn = TxnRequest::default();
     for step in batch.iter().filter(|step| step.is_change()) {
         let key = step.address.key();
-        txn.compare.push(unchanged_since(key.clone(), revision));
+        txn.compare.push(Compare::unchanged_since(key.clone(), revision));
         txn.success.push(match &step.after {
             Some(alias) => Op::Put(PutRequest { key, value: alias.to_json(), ..PutRequest::default() }),
             None => Op::Delete(DeleteRequest { key, ..DeleteRequest::default() }),

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_backup::items::{self, Candidate, Content, Restoration, Selection, State};
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_library::{
     AudioUse, audio_in_bin,
@@ -28,8 +29,8 @@ use tonic::{Request, Response, Status};
 
 use crate::{
     AdminService, Context, NodeHandle,
-    error::{from_raft, from_refusal},
-    items::{self, Candidate, Content, Restoration, Selection, State},
+    backup::restore_writer,
+    error::{from_backup, from_raft, from_refusal},
     mounts,
 };
 
@@ -149,7 +150,7 @@ impl Chosen {
                 .into_iter()
                 .map(|(id, it)| Candidate { bin_id: Some(*id), ..Candidate::of_item(it.item.clone()) });
             let all = Vec::from_iter(all);
-            let selection = Selection::of(&all, &request.items, "the bin")?;
+            let selection = Selection::of(&all, &request.items, "the bin").map_err(from_backup)?;
             let chosen =
                 all.into_iter().enumerate().filter(|(at, _)| request.items.is_empty() || selection.all.contains(at));
             let (is_by_id, items) = chosen.map(|(at, item)| (selection.by_id.contains(&at), item)).unzip();
@@ -207,7 +208,8 @@ impl Bin for AdminService {
         skip_earlier_versions(&chosen.catalog, &mut chosen.items, &chosen.is_by_id);
         skip_older(&mut chosen.items, &chosen.is_by_id);
         let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };
-        (chosen.items, _) = Box::pin(items::restore(&context, &asker, restoration)).await?;
+        let writer = restore_writer(&context.raft, &asker);
+        (chosen.items, _) = items::restore(&context.backup, writer, restoration).await.map_err(from_backup)?;
         Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await?;
         for item in chosen.items.iter_mut().filter(|item| item.state == State::Present) {
             item.end(State::Skipped, "it exists again");

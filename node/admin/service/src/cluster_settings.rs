@@ -1,7 +1,9 @@
 //! The RPCs that list and change cluster settings.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Command, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest};
+use autoradio_machine::{
+    Command, Compare, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest,
+};
 use autoradio_placement::{
     routing::extra_ports::{check_http_port, check_rtmp_port},
     settings::{default_of, in_force},
@@ -23,11 +25,6 @@ use super::{
     zone_rules,
 };
 
-/// A setting's value without secrets.
-pub(crate) fn shown(setting: Setting, value: &str) -> String {
-    if setting.is_secret() && !value.is_empty() { redact::HIDDEN.into() } else { redact::urls_in(value) }
-}
-
 /// Looks up a time zone, and returns its name as the database spells it.
 fn known_time_zone(name: &str) -> Result<String, Status> {
     let zone = autoradio_timetable::local_zone(name).ok_or_else(|| {
@@ -43,7 +40,7 @@ fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo 
     let configured = stored.get(&setting).or_else(|| options.get(&setting));
     SettingInfo {
         name: setting.name().into(),
-        value: shown(setting, in_force(setting, configured)),
+        value: setting.shown(in_force(setting, configured)),
         default: default_of(setting).into(),
         is_default: configured.is_none_or(String::is_empty),
         warning: String::new(),
@@ -86,7 +83,7 @@ async fn put_if_unchanged(
         mounts::current(raft).await?;
         let revision = raft.read(|machine| revision(machine, setting))?;
         expected.check(&ETag::of_revision(revision))?;
-        let compare = vec![mounts::unchanged_since(setting.key(), revision)];
+        let compare = vec![Compare::unchanged_since(setting.key(), revision)];
         let txn = TxnRequest { compare, success: vec![Op::Put(put.clone())], failure: vec![] };
         if mounts::transact(raft, caller, txn).await? {
             return Ok(());
@@ -117,7 +114,7 @@ pub(super) async fn set(
     expected: &IfMatch,
 ) -> Result<SettingInfo, Status> {
     let setting = Setting::from_name(name).map_err(|error| failure::invalid(error.to_string()))?;
-    let redacted = shown(setting, value);
+    let redacted = setting.shown(value);
     if redact::is_redacted(value) {
         return Err(failure::invalid(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }

@@ -36,6 +36,7 @@ pub struct Context {
     pub downloads: autoradio_downloads::Downloads,
     /// All kinds of data outside Raft.
     pub data: autoradio_files::data::Data,
+    pub backup: autoradio_backup::Context,
     /// Provides this node's diagnostics and events.
     pub inspector: Arc<dyn Inspector>,
     /// The node's start time and readiness.

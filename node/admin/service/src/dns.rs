@@ -4,7 +4,7 @@ use std::{fmt::Display, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    DeleteRequest, Op, PutRequest, TxnRequest,
+    Compare, DeleteRequest, Op, PutRequest, TxnRequest,
     dns::{self, DEFAULT_TTL_S, Data, Kind, Record},
 };
 use autoradio_placement::{ClusterView, nodes::host::nameservers, routing::zone};
@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status};
 
 use crate::{
     context::{Context, NodeHandle},
-    mounts::{ATTEMPTS_MAX, current, transact, unchanged_since},
+    mounts::{ATTEMPTS_MAX, current, transact},
     service::{AdminService, view_now},
 };
 
@@ -180,7 +180,7 @@ async fn change(
         checked.map_err(|conflict| failure::conflict(format!("{full}: {conflict}")))?;
         dns::check_records(&records).map_err(|error| invalid(format!("{full}: {error}")))?;
         let key = dns::key(&name);
-        let compare = vec![unchanged_since(key.clone(), view.catalog.revision)];
+        let compare = vec![Compare::unchanged_since(key.clone(), view.catalog.revision)];
         let write = if records.is_empty() {
             Op::Delete(DeleteRequest { key, ..DeleteRequest::default() })
         } else {

@@ -1,11 +1,14 @@
 //! Converts errors to gRPC statuses for radioctl: a code for programs, and a message that suggests a fix.
 
+use autoradio_backup::BackupError;
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{AuthRefusal, Refusal};
 use autoradio_proto::failure;
 use autoradio_store::ConsensusError;
 use autoradio_text::{Action, advise};
 use tonic::{Code, Status};
+
+use crate::NoNode;
 
 /// The status for a failed proposal or read.
 pub(super) fn from_raft(error: &RaftError) -> Status {
@@ -34,6 +37,22 @@ pub(super) fn from_refusal(refusal: &Refusal) -> Status {
     match refusal {
         Refusal::Auth(refusal) => from_auth(refusal),
         other => Status::new(refusal_code(other), other.to_string()),
+    }
+}
+
+pub(super) fn from_backup(error: BackupError) -> Status {
+    match error {
+        BackupError::Invalid(message) => failure::invalid(*message),
+        BackupError::NotFound(message) => failure::not_found(*message),
+        BackupError::Conflict(message) => failure::conflict(*message),
+        BackupError::Damaged(reason) => Status::data_loss(reason),
+        BackupError::Busy => Status::resource_exhausted(error.to_string()),
+        BackupError::Stopping => NoNode::Stopping.into(),
+        BackupError::Write(status) => status,
+        BackupError::Data(error) => error.into(),
+        BackupError::Raft(error) => from_raft(&error),
+        BackupError::Refused(refusal) => from_refusal(&refusal),
+        BackupError::Task(error) => Status::internal(error.to_string()),
     }
 }
 

@@ -3,10 +3,8 @@
 //! The writes are not attributed to the caller. The audit log has the imported items themselves, and would lose them
 //! among the record's entries.
 
-use std::collections::BTreeMap;
-
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Catalog, Command, Level, Machine, Op, PutRequest, RangeRequest, TxnRequest};
+use autoradio_machine::{Catalog, Command, IMPORTS_PREFIX, Level, Op, PutRequest, RangeRequest, TxnRequest};
 use autoradio_proto::{
     admin::{
         DjDigest, ImportRecordEntry, ListDjDigestsReply, ReadImportRecordReply, ReadImportRecordRequest,
@@ -20,7 +18,6 @@ use tonic::Status;
 
 use crate::error::{from_raft, from_refusal};
 
-const PREFIX: &str = "autoradio/jobs/imports/";
 const INSTALLATION_BYTES_MAX: usize = 64;
 const KEY_BYTES_MAX: usize = 128;
 /// An entry has two fingerprints for each setting of its item.
@@ -37,7 +34,7 @@ fn prefix(raft: &RaftHandle, installation: &str) -> Result<String, Status> {
     if !is_plain || !(1..=INSTALLATION_BYTES_MAX).contains(&installation.len()) {
         return Err(failure::invalid(format!("an installation has 1 to {INSTALLATION_BYTES_MAX} letters and digits")));
     }
-    Ok(format!("{PREFIX}{installation}"))
+    Ok(format!("{IMPORTS_PREFIX}{installation}"))
 }
 
 pub(crate) async fn read(
@@ -82,24 +79,6 @@ pub(crate) async fn write(
     Ok(WriteImportRecordReply {})
 }
 
-/// The keys and the values of all installations' records.
-pub(crate) fn entries(machine: &Machine) -> BTreeMap<Bytes, Bytes> {
-    let range_end = format!("{}0", PREFIX.trim_end_matches('/')).into();
-    // A read of the newest revision cannot fail.
-    let found = machine.range(&RangeRequest { key: PREFIX.into(), range_end, ..RangeRequest::default() });
-    found.into_iter().flat_map(|found| found.kvs).map(|pair| (pair.key, pair.value)).collect()
-}
-
-/// Stores entries from a backup.
-pub(crate) async fn restore(raft: &RaftHandle, entries: &[(Bytes, Bytes)]) -> Result<(), Status> {
-    for chunk in entries.chunks(ENTRIES_PER_WRITE_MAX) {
-        let put = |(key, value): (Bytes, Bytes)| Op::Put(PutRequest { key, value, ..PutRequest::default() });
-        let txn = TxnRequest { success: chunk.iter().cloned().map(put).collect(), ..TxnRequest::default() };
-        raft.propose(Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
-    }
-    Ok(())
-}
-
 pub(crate) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
     let djs = catalog.mounts.iter().flat_map(|(mount, it)| it.djs.iter().map(move |(name, dj)| (mount, name, dj)));
     let digests = djs.map(|(mount, name, dj)| DjDigest {
@@ -108,19 +87,4 @@ pub(crate) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
         sha256: Bytes::copy_from_slice(&Sha256::digest(dj.password_hash.as_bytes())),
     });
     ListDjDigestsReply { digests: digests.collect() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Without its record, a repeated import would not recognize what people have changed.
-    #[test]
-    fn record_is_found_where_earlier_releases_stored_it() {
-        let (key, value) = (Bytes::from("autoradio/jobs/imports/a1/station/1"), Bytes::from("{}"));
-        let mut machine = Machine::default();
-        let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
-        machine.apply(1, &Command::Put(put)).result.unwrap();
-        assert_eq!(entries(&machine), BTreeMap::from([(key, value)]));
-    }
 }

@@ -3,6 +3,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
+use autoradio_backup::{parse_store, reset_place};
 use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup::{self, Upload};
 use autoradio_files::data::Progress;
@@ -25,7 +26,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     Context, NoNode, NodeHandle,
-    error::from_raft,
+    backup::{create_cluster, transfer},
+    error::{from_backup, from_raft},
     expiry,
     progress::{self, Messages},
     recovery,
@@ -202,7 +204,7 @@ impl Keep for KeepService {
         request: Request<Streaming<TransferInput>>,
     ) -> Result<Response<Messages<TransferOutput>>, Status> {
         let (node, daemon, asker) = (self.node.clone(), self.daemon.clone(), Requester::of(&request));
-        Ok(Response::new(crate::backup::transfer(node, daemon, asker, request.into_inner())))
+        Ok(Response::new(transfer(node, daemon, asker, request.into_inner())))
     }
 
     async fn delete_expired(
@@ -228,8 +230,8 @@ impl Keep for KeepService {
         let upload = Upload::begin(request.into_inner()).await?;
         // Reject before receiving the backup, so that a running node spends no memory on data that it will not use.
         self.daemon.check_no_node()?;
-        let file = upload.finish().await?;
-        Ok(Response::new(crate::backup::create_cluster(&*self.daemon, crate::backup::parse_store(file).await?).await?))
+        let state = parse_store(upload.finish().await?).await.map_err(from_backup)?;
+        Ok(Response::new(create_cluster(&*self.daemon, state).await?))
     }
 
     async fn recover(&self, request: Request<RecoverRequest>) -> Result<Response<RecoverReply>, Status> {
@@ -252,7 +254,7 @@ impl Keep for KeepService {
     }
 
     async fn reset_backup(&self, request: Request<ResetBackupRequest>) -> Result<Response<ResetBackupReply>, Status> {
-        crate::backup::reset(&self.node.context()?, &request.get_ref().place).await?;
+        reset_place(&self.node.context()?.backup, &request.get_ref().place).await.map_err(from_backup)?;
         Ok(Response::new(ResetBackupReply {}))
     }
 }

@@ -37,11 +37,6 @@ pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) 
     Compare { key, range_end: Bytes::new(), result, target }
 }
 
-/// A comparison that succeeds if the key has not been written after `revision`.
-pub(super) fn unchanged_since(key: Bytes, revision: Revision) -> Compare {
-    compare(key, CompareResult::Less, CompareTarget::Mod(revision + 1))
-}
-
 /// Reads the catalog linearizably.
 pub(super) async fn current(raft: &RaftHandle) -> Result<Catalog, Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use autoradio_backup::items::name_some;
 use autoradio_files::data::{Gap, Progress};
 use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Machine, NodeId, hex_id};
@@ -17,7 +18,7 @@ use autoradio_text::{Action, advise};
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use crate::{Context, NoNode, Recovery, items::name_some};
+use crate::{Context, NoNode, Recovery};
 
 /// The gaps that the new cluster has without the nodes in `gone`, and one sentence for each kind of data that it lacks.
 async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>, Vec<String>), Status> {

@@ -1,15 +1,14 @@
 //! The calls of the Admin service.
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_files::data::LastBackup;
+use autoradio_files::data::{LastBackup, operations};
 use autoradio_machine::{Command, MemberUpdate, Mount, MountName, NodeId, Takeover, bin::Item, hex_id};
-use autoradio_placement::mounts::aac_sibling;
-use autoradio_placement::routing::relay_address;
 use autoradio_placement::{
     ClusterView,
     failover::{fallback, transcode},
-    mounts::alias,
+    mounts::{aac_sibling, alias},
     replication::log_holders::LogHolders,
+    routing::{extra_ports, relay_address},
 };
 use autoradio_proto::{
     admin::{
@@ -148,7 +147,7 @@ impl Admin for AdminService {
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
         aac_sibling::check(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
-        settings::check_source_port(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
+        extra_ports::check_source_port(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
@@ -173,7 +172,7 @@ impl Admin for AdminService {
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
             aac_sibling::check(&context.raft.catalog(), &name, mount)?;
-            settings::check_source_port(&view_now(&context), &name, mount)?;
+            extra_ports::check_source_port(&view_now(&context), &name, mount)?;
             if settings.relay.is_some() {
                 relay_address::check_relay(&view_now(&context).catalog, mount).map_err(|error| error.to_string())?;
             }
@@ -247,7 +246,7 @@ impl Admin for AdminService {
         let update = MemberUpdate { id, drained: Some(request.drained), ..MemberUpdate::default() };
         context.raft.propose_as(&asker, Command::MemberUpdate(update)).await.map_err(|error| from_raft(&error))?;
         if !request.drained {
-            crate::operations::cancel_removal(&context.raft, id).await?;
+            operations::cancel_removal(&context.raft, id).await.map_err(|error| from_raft(&error))?;
         }
         Ok(Response::new(SetDrainedReply {}))
     }

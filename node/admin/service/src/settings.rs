@@ -1,10 +1,9 @@
 //! The parts of a mount change that only the daemon handles. The settings are defined in `autoradio_settings`.
 
-use autoradio_machine::{Mount, MountName};
-use autoradio_placement::{ClusterView, routing::extra_ports};
+use autoradio_machine::Mount;
 use autoradio_proto::admin::MountSettings;
 pub(super) use autoradio_settings::clear;
-use autoradio_text::{InvalidValue, invalid};
+use autoradio_text::InvalidValue;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The maximum length of a username, in bytes.
@@ -19,16 +18,6 @@ pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<()
     autoradio_settings::redacted_urls::restore(mount, &mut settings)?;
     settings.charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;
     autoradio_settings::apply(mount, &settings)
-}
-
-/// Checks that a mount's new port for SHOUTcast sources is free. `view` holds the mount as it was before the change.
-pub(super) fn check_source_port(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
-    let before = view.catalog.mounts.get(name).and_then(|before| before.shoutcast_source_port());
-    let Some(port) = mount.shoutcast_source_port().filter(|port| Some(*port) != before) else { return Ok(()) };
-    if view.settings.extra_http_ports.contains(&port) {
-        return Err(invalid!("port {port} is one of the extra HTTP ports; choose another SHOUTcast port"));
-    }
-    extra_ports::check_free(view, port)
 }
 
 /// Checks that a username can be sent with Basic authentication.
@@ -75,17 +64,6 @@ mod tests {
         }
         assert_eq!(mount, new_mount("source".into(), "hash".into()));
         assert!(clear(&mut mount, "password").is_err());
-    }
-
-    #[test]
-    fn new_source_port_must_not_be_an_http_port() {
-        let (mut view, name) = (ClusterView::default(), "/a".parse().unwrap());
-        std::sync::Arc::make_mut(&mut view.settings).extra_http_ports = vec![8_000];
-        let on = |port| Mount { shoutcast: true, shoutcast_port: Some(port), ..Mount::default() };
-        assert!(check_source_port(&view, &name, &on(8_001)).is_ok());
-        assert!(check_source_port(&view, &name, &on(8_000)).is_err());
-        view.catalog.mounts.insert(name.clone(), on(8_000).into());
-        assert!(check_source_port(&view, &name, &on(8_000)).is_ok(), "a stored port does not block other changes");
     }
 
     #[test]

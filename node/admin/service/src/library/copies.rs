@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use autoradio_backup::items::describe_audio;
 use autoradio_cluster::caller::Requester;
 use autoradio_files::data::LastBackup;
 use autoradio_library::{NeededAudio, needed_audio};
@@ -15,7 +16,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::permit;
-use crate::{Context, items::describe_audio, mounts};
+use crate::{Context, mounts};
 
 /// The audio that the catalog needs, and that is on no reachable node.
 async fn missing_audio(context: &Context, catalog: &Catalog) -> Result<Vec<NeededAudio>, Status> {

@@ -13,7 +13,9 @@ mod tests;
 use std::collections::BTreeMap;
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Level, Machine, Op, TxnRequest};
+use autoradio_machine::{
+    Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Level, Machine, Op, TxnRequest,
+};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
@@ -178,7 +180,7 @@ async fn write(context: &Context, caller: &Requester, catalog: &Catalog, steps: 
     for Step { name, mount, .. } in steps {
         let exists = if catalog.mounts.contains_key(name) { CompareResult::Greater } else { CompareResult::Equal };
         txn.compare.push(mounts::compare(name.key(), exists, CompareTarget::Create(0)));
-        txn.compare.push(mounts::unchanged_since(name.key(), catalog.revision));
+        txn.compare.push(Compare::unchanged_since(name.key(), catalog.revision));
         txn.success.push(match mount {
             Some(mount) => mounts::put(name, mount),
             None => Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }),

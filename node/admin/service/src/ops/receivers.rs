@@ -1,7 +1,7 @@
 //! The parts that alerts and webhooks share. Each kind is stored as one list.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Catalog, MountName, Op, PutRequest, TxnRequest};
+use autoradio_machine::{Catalog, Compare, MountName, Op, PutRequest, TxnRequest};
 use autoradio_placement::{label::node_label, reports::ledger::Delivery};
 use autoradio_proto::admin::DeliveryInfo;
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use tonic::Status;
 use crate::{
     context::Context,
     error::no_mount,
-    mounts::{ATTEMPTS_MAX, current, transact, unchanged_since},
+    mounts::{ATTEMPTS_MAX, current, transact},
     service::parse,
 };
 
@@ -25,7 +25,7 @@ pub(super) async fn edit_list<T>(
         let catalog = current(raft).await?;
         let (value, result) = change(&catalog)?;
         let put = PutRequest { key: key.into(), value, ..PutRequest::default() };
-        let compare = vec![unchanged_since(key.into(), catalog.revision)];
+        let compare = vec![Compare::unchanged_since(key.into(), catalog.revision)];
         if transact(raft, asker, TxnRequest { compare, success: vec![Op::Put(put)], failure: vec![] }).await? {
             return Ok(result);
         }

@@ -1,15 +1,21 @@
-//! Requests a backup to the place of the nightly one, and restores from it. `backup/nightly.rs` runs the long work.
+//! Requests a backup to the place of the nightly one, and restores from it. `autoradio_backup` runs the long work.
 
+use autoradio_backup::{
+    browse,
+    items::{Candidate, State},
+    reset_place,
+};
 use autoradio_cluster::caller::Requester;
+use autoradio_files::data::operations::{self, Kind, Operation};
 use autoradio_placement::{ClusterView, label::node_label, nodes::eligibility::is_alive};
 use autoradio_proto::{admin::ItemInfo, failure, keep::BackupRun};
 use tonic::Status;
 
 use crate::{
     AdminService, Context,
-    backup::{self, browse},
+    backup::restore_writer,
+    error::{from_backup, from_raft},
     mounts,
-    operations::{self, Kind, Operation},
     service::view_now,
 };
 
@@ -54,7 +60,8 @@ impl AdminService {
         if last_request(&context, &view, Kind::Backup).is_some_and(|operation| !operation.has_ended) {
             return Ok(());
         }
-        operations::request(&context.raft, caller, Kind::Backup, backup::writer(&view), false).await
+        let request = operations::request(&context.raft, caller, Kind::Backup, autoradio_backup::writer(&view), false);
+        request.await.map_err(|error| from_raft(&error))
     }
 
     /// The state of the last copy of restored audio.
@@ -71,7 +78,7 @@ impl AdminService {
     /// # Errors
     /// The caller is not an owner, or this node cannot read the backup.
     pub async fn backup_runs(&self, caller: &Requester) -> Result<Vec<BackupRun>, Status> {
-        Box::pin(browse::list(&self.for_owner(caller).await?)).await
+        browse::list(&self.for_owner(caller).await?.backup).await.map_err(from_backup)
     }
 
     /// Restores the named items of a run, or all of them if none is named. Their audio follows in the background.
@@ -85,7 +92,14 @@ impl AdminService {
         items: Vec<String>,
         is_dry_run: bool,
     ) -> Result<Vec<ItemInfo>, Status> {
-        Box::pin(browse::restore(&self.for_owner(caller).await?, caller, run, items, is_dry_run)).await
+        let context = self.for_owner(caller).await?.backup;
+        let writer = restore_writer(&context.raft, caller);
+        let items = browse::restore(&context, writer, run, items, is_dry_run).await.map_err(from_backup)?;
+        if !is_dry_run && items.iter().any(|item| item.state == State::Restored && !item.audio().is_empty()) {
+            let request = operations::request(&context.raft, caller, Kind::Restore, context.raft.node_id(), false);
+            request.await.map_err(|error| from_raft(&error))?;
+        }
+        Ok(items.iter().map(Candidate::info).collect())
     }
 
     /// Accepts that the place of the nightly backup has lost it.
@@ -96,7 +110,7 @@ impl AdminService {
         let context = self.for_owner(caller).await?;
         match context.raft.settings().backup.url.clone() {
             place if place.is_empty() => Err(failure::conflict(browse::no_place())),
-            place => backup::reset(&context, &place).await,
+            place => reset_place(&context.backup, &place).await.map_err(from_backup),
         }
     }
 }

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use autoradio_cluster::{caller::Requester, trust::TlsMode};
-use autoradio_files::data::Progress;
+use autoradio_files::data::{
+    Progress,
+    operations::{self, Kind, Operation},
+};
 use autoradio_machine::{Catalog, Command, MemberUpdate, NodeId};
 use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
@@ -16,7 +19,6 @@ use crate::{
     error::from_raft,
     members_and_backups::{check_removal, find, hand_over_and_remove, remove_at_once},
     mounts,
-    operations::{self, Kind, Operation},
     service::view_now,
     trust,
 };
@@ -92,7 +94,8 @@ impl AdminService {
         // The leader deletes the removal of a node that is in service, so the node is drained first.
         let drain = Command::MemberUpdate(MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() });
         context.raft.propose_as(caller, drain).await.map_err(|error| from_raft(&error))?;
-        operations::request(&context.raft, caller, Kind::Removal(id), id, discard_data).await?;
+        let request = operations::request(&context.raft, caller, Kind::Removal(id), id, discard_data);
+        request.await.map_err(|error| from_raft(&error))?;
         Ok(Removal::Started)
     }
 

@@ -71,8 +71,18 @@ fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
 
 /// Checks that no node needs `port` for another service. The local Icecast's port counts as free, because the node
 /// stops Icecast when it needs that port.
-pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
+fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     check_services(view, port, false)
+}
+
+/// Checks that a mount's new port for SHOUTcast sources is free. `view` holds the mount as it was before the change.
+pub fn check_source_port(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
+    let before = view.catalog.mounts.get(name).and_then(|before| before.shoutcast_source_port());
+    let Some(port) = mount.shoutcast_source_port().filter(|port| Some(*port) != before) else { return Ok(()) };
+    if view.settings.extra_http_ports.contains(&port) {
+        return Err(invalid!("port {port} is one of the extra HTTP ports; choose another SHOUTcast port"));
+    }
+    check_free(view, port)
 }
 
 /// Checks the port of an alias. It may be a port that serves HTTP already.
@@ -150,6 +160,17 @@ pub fn base_url_for(view: &ClusterView, member: &Member, is_secure: bool, extra_
 mod tests {
     use super::*;
     use crate::example::Example;
+
+    #[test]
+    fn new_source_port_must_not_be_an_http_port() {
+        let (mut view, name) = (ClusterView::default(), "/a".parse().unwrap());
+        Arc::make_mut(&mut view.settings).extra_http_ports = vec![8_000];
+        let on = |port| Mount { shoutcast: true, shoutcast_port: Some(port), ..Mount::default() };
+        assert!(check_source_port(&view, &name, &on(8_001)).is_ok());
+        assert!(check_source_port(&view, &name, &on(8_000)).is_err());
+        view.catalog.mounts.insert(name.clone(), on(8_000).into());
+        assert!(check_source_port(&view, &name, &on(8_000)).is_ok(), "a stored port does not block other changes");
+    }
 
     #[test]
     fn shoutcast_mount_opens_its_port_and_the_port_below() {

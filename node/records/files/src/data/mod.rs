@@ -3,6 +3,7 @@
 mod dataset;
 mod guard;
 mod keys;
+pub mod operations;
 mod removal;
 
 pub use dataset::{Dataset, HAND_OVER_STALL, Loss, Progress, TransferScope, Transferred};

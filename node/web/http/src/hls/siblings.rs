@@ -3,13 +3,10 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{
-    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, Op, PutRequest, TxnRequest,
-};
+use autoradio_machine::{Catalog, Command, Compare, DeleteRequest, MountName, Op, PutRequest, TxnRequest};
 use autoradio_placement::mounts::aac_sibling::{self, SiblingChange, sibling_changes};
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
-use bytes::Bytes;
 
 use crate::context::Context;
 
@@ -56,7 +53,6 @@ fn command(catalog: &Catalog, change: SiblingChange) -> Command {
             (name.key(), Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }))
         }
     };
-    let target = CompareTarget::Mod(catalog.revision + 1);
-    let unchanged = Compare { key, range_end: Bytes::new(), result: CompareResult::Less, target };
+    let unchanged = Compare::unchanged_since(key, catalog.revision);
     Command::Txn(TxnRequest { compare: vec![unchanged], success: vec![op], failure: Vec::new() })
 }

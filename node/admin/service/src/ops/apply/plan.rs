@@ -7,7 +7,7 @@ use autoradio_placement::{
     ClusterView,
     failover::{fallback, transcode},
     mounts::{aac_sibling, alias},
-    routing::relay_address,
+    routing::{extra_ports, relay_address},
 };
 use autoradio_proto::{
     admin::{ApplyMountsRequest, MountChange, WantedMount},
@@ -160,7 +160,7 @@ fn plan_mount(
     {
         new.convert_sources = old.convert_sources;
     }
-    settings::check_source_port(view, name, &new).map_err(|reason| invalid_mount(name, reason))?;
+    extra_ports::check_source_port(view, name, &new).map_err(|reason| invalid_mount(name, reason))?;
     if new == old {
         report.unchanged += 1;
     } else {

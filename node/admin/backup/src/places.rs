@@ -7,18 +7,17 @@ use autoradio_files::{
 };
 use autoradio_machine::Setting;
 use autoradio_placement::settings::ArchiveSettings;
-use autoradio_proto::failure;
 use autoradio_runtime::object_folder::ObjectFolder;
 use autoradio_text::{Action, shell};
-use tonic::Status;
+use futures_util::future::BoxFuture;
 
-use crate::{Context, mounts};
+use crate::{BackupError, Context};
 
-pub(super) const S3: &str = "s3://";
+pub const S3: &str = "s3://";
 
 /// A bucket with its server, or a folder as one node sees it. The same path may be another folder on another node.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(crate) struct Place {
     /// The URL or the path.
     pub location: String,
     /// The server of a bucket, or the node of a folder.
@@ -30,7 +29,7 @@ fn prefix(location: &str) -> String {
 }
 
 impl Place {
-    pub(super) fn new(context: &Context, settings: &ArchiveSettings) -> Self {
+    pub(crate) fn new(context: &Context, settings: &ArchiveSettings) -> Self {
         let host = if settings.url.starts_with(S3) { settings.server() } else { context.name.clone() };
         Self { location: settings.url.clone(), host }
     }
@@ -41,14 +40,14 @@ impl Place {
 
     /// Whether this place has had a backup of the cluster. All nodes must share the nightly folder, so a run on any of
     /// them counts for that one.
-    pub(super) fn is_known(&self, context: &Context) -> bool {
+    pub(crate) fn is_known(&self, context: &Context) -> bool {
         let (own, prefix) = (self.name(), prefix(&self.location));
         let is_shared = !self.location.starts_with(S3) && self::prefix(&context.raft.settings().backup.url) == prefix;
         known(context).0.iter().any(|name| *name == own || (is_shared && name.starts_with(&prefix)))
     }
 
     /// Notes that this place has a backup of the cluster.
-    pub(super) async fn remember(&self, context: &Context) -> Result<(), DataError> {
+    pub(crate) async fn remember(&self, context: &Context) -> Result<(), DataError> {
         if BackupPlaces::read(&context.raft).is_some_and(|places| places.0.contains(&self.name())) {
             return Ok(());
         }
@@ -59,7 +58,7 @@ impl Place {
     }
 
     /// The error for a known place that has no run.
-    pub(super) fn emptied(&self) -> DataError {
+    pub(crate) fn emptied(&self) -> DataError {
         let check =
             if self.location.starts_with(S3) { "Check the bucket" } else { "If it is a network share, mount it" };
         DataError::Blocked(format!(
@@ -82,22 +81,28 @@ fn known(context: &Context) -> BackupPlaces {
 }
 
 /// Forgets that a place has had a backup, on every node and server.
-pub(crate) async fn reset(context: &Context, location: &str) -> Result<(), Status> {
-    mounts::current(&context.raft).await?;
-    let (forgotten, others): (Vec<_>, _) =
-        known(context).0.into_iter().partition(|name| name.starts_with(&prefix(location)));
-    if forgotten.is_empty() {
-        return Err(failure::not_found(format!(
-            "this cluster knows of no backup in {location}, so a run can start there"
-        )));
-    }
-    BackupPlaces(others).store(&context.raft).await?;
-    tracing::warn!(place = location, "an administrator has accepted that a place has lost its backup");
-    Ok(LastBackup::forget(&context.raft, location).await?)
+pub fn reset_place<'a>(context: &'a Context, location: &'a str) -> BoxFuture<'a, Result<(), BackupError>> {
+    Box::pin(async move {
+        context.raft.barrier().await?;
+        let (forgotten, others): (Vec<_>, _) =
+            known(context).0.into_iter().partition(|name| name.starts_with(&prefix(location)));
+        if forgotten.is_empty() {
+            return Err(BackupError::not_found(format!(
+                "this cluster knows of no backup in {location}, so a run can start there"
+            )));
+        }
+        BackupPlaces(others).store(&context.raft).await?;
+        tracing::warn!(place = location, "an administrator has accepted that a place has lost its backup");
+        Ok(LastBackup::forget(&context.raft, location).await?)
+    })
 }
 
 /// Opens a bucket, or a folder that the daemon itself can reach.
-pub(super) async fn open(settings: &ArchiveSettings) -> Result<Box<dyn ObjectStore>, DataError> {
+pub fn open_place(settings: &ArchiveSettings) -> BoxFuture<'_, Result<Box<dyn ObjectStore>, DataError>> {
+    Box::pin(open(settings))
+}
+
+async fn open(settings: &ArchiveSettings) -> Result<Box<dyn ObjectStore>, DataError> {
     if !settings.url.starts_with(S3) {
         return Ok(Box::new(LocalFolder(ObjectFolder(settings.url.clone().into()))));
     }

@@ -14,12 +14,11 @@ use autoradio_machine::{
     library::{AudioId, TrackId},
 };
 
-use super::{manifest::Manifest, runs::Run};
-use crate::Context;
+use crate::{Context, manifest::Manifest, runs::Run};
 
 /// The backup that a restore reads.
 #[derive(Clone, Copy)]
-pub(super) struct Source<'a> {
+pub(crate) struct Source<'a> {
     pub context: &'a Context,
     pub store: &'a dyn ObjectStore,
     pub progress: &'a Progress,
@@ -27,13 +26,13 @@ pub(super) struct Source<'a> {
 }
 
 /// The audio that a restore covers, by the id of its track or clip.
-pub(super) enum WantedAudio {
+pub(crate) enum WantedAudio {
     Only(BTreeSet<TrackId>),
     Except(BTreeSet<TrackId>),
 }
 
 impl WantedAudio {
-    pub(super) const ALL: Self = Self::Except(BTreeSet::new());
+    pub(crate) const ALL: Self = Self::Except(BTreeSet::new());
 
     fn includes(&self, audio: &AudioId) -> bool {
         match self {
@@ -45,24 +44,24 @@ impl WantedAudio {
 
 impl Source<'_> {
     /// Restores the audio that a catalog refers to. The backup also has that of other runs.
-    pub(super) async fn audio(self, catalog: &Catalog, wanted: &WantedAudio) -> Result<Transferred, DataError> {
+    pub(crate) async fn audio(self, catalog: &Catalog, wanted: &WantedAudio) -> Result<Transferred, DataError> {
         let series = Some(referenced_audio(catalog).filter(|it| wanted.includes(it)).map(series_of).collect());
         let scope = TransferScope { series, verify: false, is_dry_run: self.is_dry_run };
-        self.context.playout.library().dataset().restore(self.store, &scope, self.progress).await
+        self.context.library.dataset().restore(self.store, &scope, self.progress).await
     }
 
     /// Of this audio, the part that the cluster lacks, and the part that the backup lacks too.
-    pub(super) async fn missing(
+    pub(crate) async fn missing(
         self,
         needed: &[NeededAudio],
     ) -> Result<(Vec<NeededAudio>, Vec<NeededAudio>), DataError> {
-        let (missing, _) = self.context.playout.library().missing_or_out_of_reach(needed).await?;
+        let (missing, _) = self.context.library.missing_or_out_of_reach(needed).await?;
         let lost = Library::missing_in(self.store, &missing).await?;
         Ok((missing, lost))
     }
 
     /// Restores the history or the recordings. All runs share them, so the newest one describes them.
-    pub(super) async fn records(self, dataset: &dyn Dataset, runs: &[Run]) -> Result<Transferred, DataError> {
+    pub(crate) async fn records(self, dataset: &dyn Dataset, runs: &[Run]) -> Result<Transferred, DataError> {
         let (context, name) = (self.context, dataset.name());
         let manifests = Vec::from_iter(runs.iter().rev().filter_map(|run| run.manifest.as_ref()));
         let scope = TransferScope { is_dry_run: self.is_dry_run, ..TransferScope::default() };

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use autoradio_cluster::raft::{RaftError, RaftHandle};
 use autoradio_files::{DataError, data::Progress};
-use autoradio_machine::{Command, LeaseId, Op, PutRequest, RangeRequest, Response, TxnRequest};
+use autoradio_machine::{Command, Compare, LeaseId, Op, PutRequest, RangeRequest, Response, TxnRequest};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
-use super::manifest::digest;
-use crate::mounts::unchanged_since;
+use crate::manifest::digest;
 
 /// A run that was interrupted holds its place for this long.
 const TTL_S: i64 = 10;
@@ -33,7 +32,7 @@ async fn try_lock(raft: &RaftHandle, key: &Bytes) -> Result<Option<LeaseId>, Raf
         return Ok(None);
     };
     let success = vec![Op::Put(PutRequest { key: key.clone(), lease: id, ..PutRequest::default() })];
-    let claim = TxnRequest { compare: vec![unchanged_since(key.clone(), 0)], success, failure: Vec::new() };
+    let claim = TxnRequest { compare: vec![Compare::unchanged_since(key.clone(), 0)], success, failure: Vec::new() };
     let response = raft.propose(Command::Txn(claim)).await?.response;
     Ok(matches!(response, Response::Txn { succeeded: true, .. }).then_some(id))
 }
@@ -56,7 +55,7 @@ async fn hold(raft: &RaftHandle, key: &Bytes, lease: &mut Option<LeaseId>) {
 
 /// Waits for the other runs to a place, and then performs `run`. A node without a majority starts at once, because its
 /// run deletes nothing.
-pub(super) async fn exclusively<T>(
+pub(crate) async fn exclusively<T>(
     raft: &RaftHandle,
     location: &str,
     progress: &Progress,

@@ -9,32 +9,50 @@ use autoradio_files::{
 };
 use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Catalog, KeptRuns, Machine};
-use autoradio_placement::nodes::eligibility::is_alive;
+use autoradio_placement::{nodes::eligibility::is_alive, settings::ArchiveSettings};
 use autoradio_proto::keep::TransferResult;
 use autoradio_text::Action;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use super::{
-    CONFIGURATION, add, audio_index, damage, lock,
+use crate::{
+    BackupError, Context, audio_index, damage,
+    items::name_some,
+    lock,
     manifest::{self, Manifest},
+    outcome::{CONFIGURATION, add},
     places::Place,
     retention,
     runs::{self, Run},
 };
-use crate::{Context, items::name_some};
 
 /// A snapshot is stored in chunks of about this size, so that it is never in memory as a whole.
 const CHUNK_BYTES: usize = 4 << 20;
 
 #[derive(Clone, Copy)]
-pub(super) struct Options {
+pub(crate) struct Options {
     pub verify: bool,
     pub is_nightly: bool,
 }
 
-pub(super) fn run<'a>(
+/// Writes a run to the place that `settings` describe, until the node stops. With `verify`, it reads back what the place
+/// already has.
+pub fn back_up<'a>(
+    context: &'a Context,
+    store: &'a dyn ObjectStore,
+    settings: &'a ArchiveSettings,
+    verify: bool,
+    progress: &'a Progress,
+) -> BoxFuture<'a, Result<TransferResult, BackupError>> {
+    Box::pin(async move {
+        let place = Place::new(context, settings);
+        let run = run(context, store, &place, Options { verify, is_nightly: false }, progress);
+        Ok(context.stop.run_until_cancelled(run).await.ok_or(BackupError::Stopping)??)
+    })
+}
+
+pub(crate) fn run<'a>(
     context: &'a Context,
     store: &'a dyn ObjectStore,
     place: &'a Place,

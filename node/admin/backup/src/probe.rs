@@ -4,18 +4,17 @@ use std::{io, pin::pin, time::Duration};
 
 use autoradio_files::{Notice, data::LastBackup};
 use autoradio_machine::hex_id;
-use autoradio_runtime::{aligned, object_folder::ObjectFolder, problems::Problems};
+use autoradio_runtime::{aligned, object_folder::ObjectFolder};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout},
 };
 
-use super::{
-    manifest,
+use crate::{
+    Context, manifest,
     nightly::writer,
     places::{Place, S3},
 };
-use crate::Context;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pauses after a success and after a failure.
@@ -71,7 +70,8 @@ async fn check(context: &Context, place: &Place, on_timeout: impl FnOnce()) -> O
 }
 
 /// Runs until it is dropped.
-pub(super) async fn run(context: &Context, problems: &Problems) {
+pub(crate) async fn run(context: &Context) {
+    let problems = &context.problems;
     let (mut notice, mut checked) = (Notice::default(), None);
     loop {
         aligned::sleep(POLL_INTERVAL).await;

@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_files::data::Progress;
+use autoradio_cluster::{
+    caller::Requester,
+    raft::{RaftError, RaftHandle},
+};
 use autoradio_machine::{
-    Command, DeleteRequest, Level, NodeId, Op, PutRequest, RangeRequest, Revision, TxnRequest, hex_id,
+    Command, Compare, DeleteRequest, Level, NodeId, Op, PutRequest, RangeRequest, Revision, TxnRequest, hex_id,
 };
 use autoradio_proto::{failure, keep};
 use autoradio_runtime::watched::WatchExt;
@@ -16,7 +18,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 
-use crate::{error::from_raft, mounts::unchanged_since};
+use super::Progress;
 
 const PREFIX: &str = "autoradio/jobs/operations/";
 /// Each report is a write, so reports are much rarer than radioctl's.
@@ -24,7 +26,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The kinds of operation. Each has its own key.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Kind {
+pub enum Kind {
     Backup,
     /// Copies the audio that the cluster lacks from the nightly backup.
     Restore,
@@ -66,7 +68,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    pub(crate) fn is_waiting_for(&self, node: NodeId) -> bool {
+    pub fn is_waiting_for(&self, node: NodeId) -> bool {
         self.node == node && !self.has_ended
     }
 
@@ -77,16 +79,16 @@ impl Operation {
 }
 
 /// An operation, with the revision of its last change.
-pub(crate) type Stored = (Operation, Revision);
+pub type Stored = (Operation, Revision);
 
-pub(crate) fn read(raft: &RaftHandle, kind: Kind) -> Option<Stored> {
+pub fn read(raft: &RaftHandle, kind: Kind) -> Option<Stored> {
     let request = RangeRequest { key: kind.key(), ..RangeRequest::default() };
     let pair = raft.read(|machine| machine.range(&request)).ok()?.kvs.pop()?;
     Some((serde_json::from_slice(&pair.value).ok()?, pair.mod_revision))
 }
 
 /// The stored removals, including those of nodes that are no longer members.
-pub(crate) fn removals(raft: &RaftHandle) -> Vec<Stored> {
+pub fn removals(raft: &RaftHandle) -> Vec<Stored> {
     let (key, range_end) = (format!("{PREFIX}removal/").into(), format!("{PREFIX}removal0").into());
     let request = RangeRequest { key, range_end, ..RangeRequest::default() };
     let pairs = raft.read(|machine| machine.range(&request)).into_iter().flat_map(|found| found.kvs);
@@ -94,47 +96,50 @@ pub(crate) fn removals(raft: &RaftHandle) -> Vec<Stored> {
 }
 
 /// Fails unless all nodes run operations. A node of an earlier version would ignore the request.
-pub(crate) fn check_supported(raft: &RaftHandle) -> Result<(), Status> {
+pub fn check_supported(raft: &RaftHandle) -> Result<(), Status> {
     let supported = raft.read(|machine| machine.require_level(Level::EIGHTH));
     supported.map_err(|refusal| failure::conflict(refusal.to_string()))
 }
 
 /// Stores a request for `node`, in place of an earlier one of the same kind.
-pub(crate) async fn request(
+pub async fn request(
     raft: &RaftHandle,
     caller: &Requester,
     kind: Kind,
     node: NodeId,
     discard_data: bool,
-) -> Result<(), Status> {
-    let who = raft.identify(caller).await.map_err(|refusal| crate::error::from_refusal(&refusal))?;
+) -> Result<(), RaftError> {
+    let who = raft.identify(caller).await.map_err(|refusal| RaftError::Consensus(refusal.into()))?;
     let (requested_by, requested_ms) = (who.name().to_owned(), raft.clock().now_ms());
     let operation = Operation { node, requested_by, requested_ms, discard_data, ..Operation::default() };
-    raft.propose_as(caller, Command::Put(operation.put(kind))).await.map(drop).map_err(|error| from_raft(&error))
+    raft.propose_as(caller, Command::Put(operation.put(kind))).await.map(drop)
 }
 
 /// Writes unless the key has changed since `revision`. After a failure, the next poll finds the old state and retries.
 async fn write_if_unchanged(raft: &RaftHandle, kind: Kind, revision: Revision, write: Op) {
-    let txn =
-        TxnRequest { compare: vec![unchanged_since(kind.key(), revision)], success: vec![write], failure: vec![] };
+    let txn = TxnRequest {
+        compare: vec![Compare::unchanged_since(kind.key(), revision)],
+        success: vec![write],
+        failure: vec![],
+    };
     if let Err(error) = raft.propose(Command::Txn(txn)).await {
         tracing::info!(%error, ?kind, "cannot store the state of an operation");
     }
 }
 
-pub(crate) async fn forget(raft: &RaftHandle, kind: Kind, revision: Revision) {
+pub async fn forget(raft: &RaftHandle, kind: Kind, revision: Revision) {
     let delete = DeleteRequest { key: kind.key(), ..DeleteRequest::default() };
     write_if_unchanged(raft, kind, revision, Op::Delete(delete)).await;
 }
 
 /// Deletes the removal of a node that is back in service, so that a later drain does not resume it.
-pub(crate) async fn cancel_removal(raft: &RaftHandle, node: NodeId) -> Result<(), Status> {
+pub async fn cancel_removal(raft: &RaftHandle, node: NodeId) -> Result<(), RaftError> {
     let kind = Kind::Removal(node);
     if read(raft, kind).is_none() {
         return Ok(());
     }
     let delete = Command::Delete(DeleteRequest { key: kind.key(), ..DeleteRequest::default() });
-    raft.propose(delete).await.map(drop).map_err(|error| from_raft(&error))
+    raft.propose(delete).await.map(drop)
 }
 
 /// Changes the stored form of `operation`. Does nothing if it was deleted or replaced.
@@ -148,7 +153,7 @@ async fn update(raft: &RaftHandle, kind: Kind, operation: &Operation, change: im
 }
 
 /// Runs `work`, and stores its progress meanwhile.
-pub(crate) async fn with_reports<T>(
+pub async fn with_reports<T>(
     raft: &RaftHandle,
     kind: Kind,
     operation: &Operation,
@@ -169,7 +174,7 @@ pub(crate) async fn with_reports<T>(
 }
 
 /// Stores the outcome.
-pub(crate) async fn end(raft: &RaftHandle, kind: Kind, operation: &Operation, error: Option<String>) {
+pub async fn end(raft: &RaftHandle, kind: Kind, operation: &Operation, error: Option<String>) {
     // A progress report may still be in flight, and would make the comparison fail.
     if let Err(error) = raft.barrier().await {
         tracing::info!(%error, ?kind, "cannot store the outcome of an operation; it will run again");

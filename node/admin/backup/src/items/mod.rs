@@ -8,7 +8,7 @@ mod restorer;
 mod selection;
 mod warnings;
 
-pub(crate) use self::{
+pub use self::{
     candidate::{Candidate, Content, Kind, State, describe_audio, name_some},
     restorer::{Restoration, restore},
     selection::Selection,

@@ -15,14 +15,14 @@ const WEEK_OFFSET_DAYS: u64 = 3;
 
 /// A run that has reached its end.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ended {
+pub(crate) struct Ended {
     pub number: u64,
     pub time_ms: u64,
     pub is_complete: bool,
 }
 
 /// For each run that stays, the rules that keep it.
-pub(super) type Kept = BTreeMap<u64, Vec<&'static str>>;
+pub(crate) type Kept = BTreeMap<u64, Vec<&'static str>>;
 
 /// Numbers the day, week or other period of a run.
 type Period = fn(&Ended) -> u64;
@@ -62,7 +62,7 @@ fn apply(runs: &[Ended], keep: KeptRuns, kept: &mut Kept) {
 
 /// `runs` is sorted by number. The rules are also applied to the complete runs alone, so that a series of incomplete
 /// ones cannot push those out.
-pub(super) fn kept(runs: &[Ended], keep: KeptRuns) -> Kept {
+pub(crate) fn kept(runs: &[Ended], keep: KeptRuns) -> Kept {
     let mut kept = Kept::new();
     apply(runs, keep, &mut kept);
     apply(&Vec::from_iter(runs.iter().copied().filter(|run| run.is_complete)), keep, &mut kept);

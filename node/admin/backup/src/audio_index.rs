@@ -8,16 +8,17 @@ use autoradio_library::{Library, needed_audio, referenced_audio, series_of};
 use autoradio_machine::Catalog;
 use tokio::task::spawn_blocking;
 
-use super::{
+use crate::{
+    BackupError,
     manifest::{self, Manifest},
     new_cluster::parse_store,
     runs::{self, Run},
 };
 
-pub(super) type Series = BTreeSet<u128>;
+pub(crate) type Series = BTreeSet<u128>;
 
 /// Stores the list of a snapshot, and notes it in the manifest.
-pub(super) async fn write(
+pub(crate) async fn write(
     store: &dyn ObjectStore,
     catalog: &Catalog,
     manifest: &mut Manifest,
@@ -37,7 +38,7 @@ pub(super) async fn write(
 }
 
 /// Reads a run's list. A list that is missing is built from the snapshot. If that is damaged too, so is the run.
-pub(super) async fn read(store: &dyn ObjectStore, run: &mut Run) -> Result<Series, DataError> {
+pub(crate) async fn read(store: &dyn ObjectStore, run: &mut Run) -> Result<Series, DataError> {
     let Some(manifest) = &mut run.manifest else { return Ok(Series::new()) };
     match &manifest.audio {
         None if manifest.tracks.is_some() => return Ok(Series::new()),
@@ -52,8 +53,7 @@ pub(super) async fn read(store: &dyn ObjectStore, run: &mut Run) -> Result<Serie
         run.is_damaged = true;
         return Ok(Series::new());
     };
-    let unreadable =
-        |status: tonic::Status| DataError::Store(format!("cannot read run {}: {}", run.number, status.message()));
+    let unreadable = |error: BackupError| DataError::Store(format!("cannot read run {}: {error}", run.number));
     let catalog = parse_store(file).await.map_err(unreadable)?.catalog();
     let series = write(store, &catalog, manifest).await?;
     // Earlier releases deleted the audio of a deleted track from the backup, although older runs still listed it.

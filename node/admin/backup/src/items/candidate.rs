@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 10;
 
 /// The kinds of items, in the order in which results list them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub enum Kind {
     Mount,
     Dj,
     Show,
@@ -68,7 +68,7 @@ impl Kind {
 
 /// The result of an item's restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub enum State {
     Pending,
     Restored,
     /// The cluster has the same item.
@@ -91,7 +91,7 @@ pub(super) fn restored() -> Outcome {
 
 /// The data that a restore writes.
 #[derive(Clone, Debug)]
-pub(crate) enum Content {
+pub enum Content {
     Item(Item),
     Episode(BroadcastKey, Arc<Episode>),
     Upload(BroadcastKey, Arc<Clip>),
@@ -107,16 +107,16 @@ pub(crate) enum Content {
 
 /// An item that may be restored.
 #[derive(Clone, Debug)]
-pub(crate) struct Candidate {
-    pub(crate) kind: Kind,
+pub struct Candidate {
+    pub kind: Kind,
     /// The mount that it belongs to.
-    pub(crate) mount: Option<MountName>,
-    pub(crate) name: String,
-    pub(crate) content: Content,
+    pub mount: Option<MountName>,
+    pub name: String,
+    pub content: Content,
     /// The entry from which it comes, unless it comes from a backup.
-    pub(crate) bin_id: Option<BinId>,
-    pub(crate) state: State,
-    pub(crate) notes: Vec<String>,
+    pub bin_id: Option<BinId>,
+    pub state: State,
+    pub notes: Vec<String>,
 }
 
 fn broadcast_name(show: &Show, key: &BroadcastKey) -> String {
@@ -128,7 +128,7 @@ impl Candidate {
         Self { kind, mount: None, name: name.into(), content, bin_id: None, state: State::Pending, notes: Vec::new() }
     }
 
-    pub(crate) fn of_item(item: Item) -> Self {
+    pub fn of_item(item: Item) -> Self {
         let (kind, name) = match &item {
             Item::Track { track, .. } => (Kind::Track, track.path().to_owned()),
             Item::Playlist { name, .. } => (Kind::Playlist, name.to_string()),
@@ -164,7 +164,7 @@ impl Candidate {
     }
 
     /// The text that chooses this item and no other.
-    pub(crate) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         match (&self.bin_id, &self.content, &self.mount) {
             (Some(id), ..) => id.to_string(),
             (_, Content::Item(Item::Track { id, .. }), _) => id.to_string(),
@@ -180,7 +180,7 @@ impl Candidate {
     }
 
     /// The audio that it refers to.
-    pub(crate) fn audio(&self) -> Vec<NeededAudio> {
+    pub fn audio(&self) -> Vec<NeededAudio> {
         match &self.content {
             Content::Item(Item::Track { id, track }) => vec![NeededAudio::of_track(*id, track)],
             Content::Episode(key, episode) => {
@@ -201,12 +201,12 @@ impl Candidate {
         }
     }
 
-    pub(crate) fn end(&mut self, state: State, note: impl Into<String>) {
+    pub fn end(&mut self, state: State, note: impl Into<String>) {
         self.state = state;
         self.notes.extend(Some(note.into()).filter(|note| !note.is_empty()));
     }
 
-    pub(crate) fn info(&self) -> ItemInfo {
+    pub fn info(&self) -> ItemInfo {
         let bytes = match &self.content {
             Content::Item(Item::Track { track, .. }) => track.bytes,
             Content::Episode(_, episode) => episode.clips().map(|clip| clip.track.bytes).sum(),
@@ -235,7 +235,7 @@ impl Candidate {
 }
 
 /// The tracks, episodes and uploads that need this audio, by kind and name.
-pub(crate) fn describe_audio(catalog: &Catalog, audio: &[NeededAudio]) -> Vec<Candidate> {
+pub fn describe_audio(catalog: &Catalog, audio: &[NeededAudio]) -> Vec<Candidate> {
     let track = |id| Some(Candidate::of_item(Item::Track { id, track: catalog.library.tracks.get(&id)?.clone() }));
     let tracks = audio.iter().filter(|it| it.used_by == AudioUse::Track).filter_map(|it| track(it.audio.track));
     let uses = BTreeSet::from_iter(audio.iter().map(|it| it.used_by));
@@ -248,7 +248,7 @@ pub(crate) fn describe_audio(catalog: &Catalog, audio: &[NeededAudio]) -> Vec<Ca
 }
 
 /// Counts the items that need this audio, and names the first ones: `2 tracks (a.mp3, b.mp3)`.
-pub(crate) fn name_some(catalog: &Catalog, audio: &[NeededAudio]) -> String {
+pub fn name_some(catalog: &Catalog, audio: &[NeededAudio]) -> String {
     let items = describe_audio(catalog, audio);
     let mut names = Vec::from_iter(items.iter().take(NAMED_MAX).map(|it| it.name.as_str()));
     names.extend((items.len() > NAMED_MAX).then_some("…"));

@@ -3,18 +3,19 @@
 
 use std::{cell::RefCell, collections::BTreeSet, sync::Arc};
 
-use autoradio_cluster::caller::Requester;
 use autoradio_library::{TrackIndex, release_cover};
 use autoradio_machine::{
-    Catalog, Command, Level, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Response, TxnRequest,
-    UniqueId,
+    Catalog, Command, Compare, Level, ListWrite, Machine, Mount, MountName, Op, PutRequest, RangeRequest, Response,
+    TxnRequest, UniqueId,
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
     library::{Download, Library, LibraryWrite, Track},
 };
-use autoradio_placement::{ClusterView, mounts::alias};
+use autoradio_placement::{ClusterView, mounts::alias, routing::extra_ports};
 use autoradio_proto::admin::PutFileRequest;
+use autoradio_settings::{ETag, Resource};
+use futures_util::future::BoxFuture;
 use tokio::{runtime::Handle, task::spawn_blocking};
-use tonic::{Code, Status};
+use tonic::Code;
 
 use super::{
     Candidate, Content, Kind, State, broadcasts,
@@ -23,13 +24,7 @@ use super::{
     places::Places,
     warnings,
 };
-use crate::{
-    Context, NoNode,
-    error::{from_raft, from_refusal},
-    files, import_record, mounts,
-    service::view_now,
-    settings,
-};
+use crate::{BackupError, Context, RestoreWriter, import_record};
 
 /// With the longest paths and tags, this many tracks still fit into one log entry.
 const LONG_TRACKS_PER_WRITE: usize = 50;
@@ -38,42 +33,46 @@ const SHORT_TRACKS_PER_WRITE: usize = 500;
 const SHORT_TRACK_BYTES: usize = 1_000;
 /// With the longest chapters, this many episodes still fit into one log entry.
 const EPISODES_PER_WRITE: usize = 6;
+/// How many times a write is planned and attempted when it conflicts with a concurrent one.
+const ATTEMPTS_MAX: usize = 5;
 
-/// A request to restore items.
-pub(crate) struct Restoration {
-    pub(crate) items: Vec<Candidate>,
+pub struct Restoration {
+    pub items: Vec<Candidate>,
     /// The backup that has the content of the uploaded files.
-    pub(crate) saved: Option<Arc<Machine>>,
-    pub(crate) is_dry_run: bool,
+    pub saved: Option<Arc<Machine>>,
+    pub is_dry_run: bool,
 }
 
 /// Gives each pending item its result. Also returns the catalog as it is afterwards, or as it would be.
 ///
 /// # Errors
 /// The cluster has no majority. Some items may have been restored.
-pub(crate) async fn restore(
+pub fn restore(
     context: &Context,
-    asker: &Requester,
+    writer: Arc<dyn RestoreWriter>,
     Restoration { mut items, saved, is_dry_run }: Restoration,
-) -> Result<(Vec<Candidate>, Catalog), Status> {
-    mounts::current(&context.raft).await?;
-    let copy = is_dry_run.then(|| context.raft.read(Machine::clone));
-    let mut restorer = Restorer {
-        context: context.clone(),
-        asker: asker.clone(),
-        runtime: Handle::current(),
-        copy,
-        saved_library: saved.as_ref().map(|saved| saved.catalog().library),
-        index: RefCell::default(),
-    };
-    // A library has up to 200,000 tracks, which would hold up the runtime's thread.
-    let work = spawn_blocking(move || restorer.run(&mut items, saved.as_deref()).map(|()| (items, restorer.catalog())));
-    work.await.map_err(|error| Status::internal(error.to_string()))?
+) -> BoxFuture<'_, Result<(Vec<Candidate>, Catalog), BackupError>> {
+    Box::pin(async move {
+        context.raft.barrier().await?;
+        let copy = is_dry_run.then(|| context.raft.read(Machine::clone));
+        let mut restorer = Restorer {
+            context: context.clone(),
+            writer,
+            runtime: Handle::current(),
+            copy,
+            saved_library: saved.as_ref().map(|saved| saved.catalog().library),
+            index: RefCell::default(),
+        };
+        // A library has up to 200,000 tracks, which would hold up the runtime's thread.
+        let work =
+            spawn_blocking(move || restorer.run(&mut items, saved.as_deref()).map(|()| (items, restorer.catalog())));
+        work.await?
+    })
 }
 
 struct Restorer {
     context: Context,
-    asker: Requester,
+    writer: Arc<dyn RestoreWriter>,
     runtime: Handle,
     /// The store of a dry run.
     copy: Option<Machine>,
@@ -107,6 +106,15 @@ fn plan_download(catalog: &Catalog, id: UniqueId, saved: &Download) -> Option<Ou
     Some(existing(is_equal, "the station has this download, with other settings"))
 }
 
+/// Whether every further item would fail too.
+fn ends_restore(error: &BackupError) -> bool {
+    matches!(error, BackupError::Write(status) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded))
+}
+
+fn etag(mount: &Mount) -> ETag {
+    ETag::of_mount(&mount.username, Some(&mount.read()))
+}
+
 fn text_bytes(item: &Candidate) -> usize {
     let Content::Item(Item::Track { track, .. }) = &item.content else { return usize::MAX };
     track.paths.iter().map(String::len).chain(track.tags.texts().map(str::len)).sum::<usize>()
@@ -126,9 +134,9 @@ impl Restorer {
     }
 
     /// Returns false if another write came first.
-    fn apply(&mut self, mut command: Command) -> Result<bool, Status> {
+    fn apply(&mut self, mut command: Command) -> Result<bool, BackupError> {
         if self.context.stop.is_cancelled() {
-            return Err(NoNode::Stopping.into());
+            return Err(BackupError::Stopping);
         }
         if let Command::Bin(write) = command {
             if self.read(Machine::level) < Level::NINTH {
@@ -138,20 +146,10 @@ impl Restorer {
             command = Command::Bin(write);
         }
         let response = match &mut self.copy {
-            None => {
-                let proposed = self.runtime.block_on(self.context.raft.propose_as(&self.asker, command));
-                proposed.map_err(|error| from_raft(&error))?.response
-            }
-            Some(copy) => {
-                let permitted = copy.identify(&self.asker.credentials).and_then(|who| {
-                    copy.permit_command(&who, &command)?;
-                    copy.permit_mount_changes(&who, &command)?;
-                    copy.check_values(&command)
-                });
-                permitted.and_then(|()| copy.apply(0, &command).result).map_err(|refusal| from_refusal(&refusal))?
-            }
+            None => self.runtime.block_on(self.writer.propose(command)),
+            Some(copy) => self.writer.apply_to_copy(copy, &command),
         };
-        Ok(!matches!(response, Response::Txn { succeeded: false, .. }))
+        Ok(!matches!(response.map_err(BackupError::Write)?, Response::Txn { succeeded: false, .. }))
     }
 
     /// Plans a command for some items and applies it, again if another write came first. Then gives them their results.
@@ -159,39 +157,36 @@ impl Restorer {
         &mut self,
         items: &mut [&mut Candidate],
         plan: impl Fn(&Self, &Catalog, &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>),
-    ) -> Result<(), Status> {
-        let (mut outcomes, mut failure) = (Vec::new(), Some(mounts::conflict("it")));
-        for _ in 0..mounts::ATTEMPTS_MAX {
+    ) -> Result<(), BackupError> {
+        let conflict =
+            format!("cannot change it: {ATTEMPTS_MAX} attempts conflicted with concurrent changes; try again");
+        let (mut outcomes, mut failure) = (Vec::new(), Some(conflict));
+        for _ in 0..ATTEMPTS_MAX {
             let command;
             (command, outcomes) = plan(self, &self.catalog(), items);
             match command.map_or(Ok(true), |command| self.apply(command)) {
                 Ok(false) => continue,
                 Ok(true) => failure = None,
-                // Every further item would fail too.
-                Err(status) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => {
-                    return Err(status);
-                }
-                Err(status) if self.context.stop.is_cancelled() => return Err(status),
-                Err(status) => failure = Some(status),
+                Err(error) if ends_restore(&error) || self.context.stop.is_cancelled() => return Err(error),
+                Err(error) => failure = Some(error.to_string()),
             }
             break;
         }
         for (item, (state, note)) in items.iter_mut().zip(outcomes) {
             match failure.as_ref().filter(|_| state == State::Restored) {
-                Some(status) => item.end(State::Failed, status.message()),
+                Some(reason) => item.end(State::Failed, reason),
                 None => item.end(state, note),
             }
         }
         Ok(())
     }
 
-    fn run(&mut self, items: &mut [Candidate], saved: Option<&Machine>) -> Result<(), Status> {
+    fn run(&mut self, items: &mut [Candidate], saved: Option<&Machine>) -> Result<(), BackupError> {
         for item in pending(items, &[Kind::Setting, Kind::Dns, Kind::Alias]) {
             self.step(&mut [item], Self::plan_key)?;
         }
         for (item, saved) in pending(items, &[Kind::File]).into_iter().zip(saved.into_iter().cycle()) {
-            let (state, note) =
-                self.copy_file(item, saved).unwrap_or_else(|error| (State::Failed, error.message().into()));
+            let (state, note) = self.copy_file(item, saved).unwrap_or_else(|error| (State::Failed, error.to_string()));
             item.end(state, note);
         }
         let mut tracks = pending(items, &[Kind::Track]);
@@ -223,7 +218,7 @@ impl Restorer {
         self.finish(items)
     }
 
-    fn restore_import_record(&self, item: &mut Candidate) -> Result<(), Status> {
+    fn restore_import_record(&self, item: &mut Candidate) -> Result<(), BackupError> {
         let Content::ImportRecord(saved) = &item.content else { return Ok(()) };
         let present = import_record::entries(&self.read(Machine::clone));
         let lacking = saved.iter().filter(|(key, _)| !present.contains_key(*key));
@@ -241,22 +236,23 @@ impl Restorer {
         if let Some(stored) = self.read(|machine| machine.range(&request).ok()?.kvs.pop()) {
             return (None, vec![existing(stored.value == value, "the station has another value")]);
         }
-        let compare = vec![mounts::unchanged_since(key.clone(), 0)];
+        let compare = vec![Compare::unchanged_since(key.clone(), 0)];
         let success = vec![Op::Put(PutRequest { key, value, ..PutRequest::default() })];
         (Some(Command::Txn(TxnRequest { compare, success, failure: vec![] })), vec![restored()])
     }
 
-    fn copy_file(&self, item: &Candidate, saved: &Machine) -> Result<Outcome, Status> {
+    fn copy_file(&self, item: &Candidate, saved: &Machine) -> Result<Outcome, BackupError> {
         let Content::File(name, file) = &item.content else { return Ok((State::Pending, String::new())) };
         if let Some(present) = self.read(|machine| machine.file(name)) {
             return Ok(existing(present.bytes == file.bytes, "the cluster has another file of this name"));
         }
         let mut request =
             PutFileRequest { name: name.to_string(), total_bytes: file.bytes as u64, ..Default::default() };
-        let chunks = saved.file_chunks(*file).ok_or_else(|| Status::data_loss("a part of it is missing"))?;
+        let chunks = saved.file_chunks(*file).ok_or_else(|| BackupError::Damaged("a part of it is missing".into()))?;
         for chunk in chunks.iter().filter(|_| self.copy.is_none()) {
-            request.data = chunk.load()?;
-            request.upload = self.runtime.block_on(files::put(&self.context.raft, &self.asker, request.clone()))?;
+            request.data = chunk.load().map_err(|error| BackupError::Damaged(error.to_string()))?;
+            request.upload =
+                self.runtime.block_on(self.writer.put_file(request.clone())).map_err(BackupError::Write)?;
             request.offset_bytes += request.data.len() as u64;
         }
         Ok(restored())
@@ -338,7 +334,7 @@ impl Restorer {
     }
 
     /// A source comes before the mounts that are transcoded from it.
-    fn restore_mounts(&mut self, mut waiting: Vec<&mut Candidate>) -> Result<(), Status> {
+    fn restore_mounts(&mut self, mut waiting: Vec<&mut Candidate>) -> Result<(), BackupError> {
         let item_of =
             |it: &Candidate| if let Content::Item(Item::Mount(item)) = &it.content { Some(item.clone()) } else { None };
         while !waiting.is_empty() {
@@ -369,7 +365,7 @@ impl Restorer {
         let MountItem { name, mount, .. } = item;
         if let Some(present) = catalog.mounts.get(name) {
             let is_same = item.identity.as_ref().is_none_or(|it| catalog.is_same_mount(name, it.own.id));
-            let is_equal = mounts::etag(present) == mounts::etag(mount);
+            let is_equal = etag(present) == etag(mount);
             return match is_same {
                 // An interrupted restore has left the entry, because listener accounts were still to be written.
                 true if items[0].bin_id.is_some() && present == mount && !item.accounts.is_empty() => {
@@ -379,8 +375,10 @@ impl Restorer {
                 false => (None, vec![(State::Skipped, "another mount has this name; delete that one first".into())]),
             };
         }
-        let view = ClusterView { catalog: catalog.clone(), ..view_now(&self.context) };
-        if let Err(reason) = alias::check_sid(catalog, name, mount).and(settings::check_source_port(&view, name, mount))
+        let (published, settings) = (self.context.view.now(), self.context.raft.settings());
+        let view = ClusterView { catalog: catalog.clone(), settings, ..ClusterView::clone(&published) };
+        if let Err(reason) =
+            alias::check_sid(catalog, name, mount).and(extra_ports::check_source_port(&view, name, mount))
         {
             return (None, vec![(State::Skipped, reason.into())]);
         }
@@ -403,7 +401,7 @@ impl Restorer {
     }
 
     /// Writes a restored mount's listener accounts, and then takes it from the bin.
-    fn restore_accounts(&mut self, candidate: &mut Candidate, item: &MountItem) -> Result<(), Status> {
+    fn restore_accounts(&mut self, candidate: &mut Candidate, item: &MountItem) -> Result<(), BackupError> {
         let accounts = Vec::from_iter(item.accounts.iter().map(|(name, it)| (name.as_str(), Some(&**it))));
         for chunk in accounts.chunks(ListWrite::ENTRIES_MAX) {
             self.step(&mut [&mut *candidate], |_, catalog, items| {
@@ -420,7 +418,7 @@ impl Restorer {
         }
     }
 
-    fn take_from_bin(&mut self, owner: Option<&MountName>, ids: &[BinId]) -> Result<(), Status> {
+    fn take_from_bin(&mut self, owner: Option<&MountName>, ids: &[BinId]) -> Result<(), BackupError> {
         let write = BinWrite::new(LibraryWrite::new(owner.cloned(), self.catalog().revision), None, ids);
         // If another client came first, the entries that remain do no harm.
         self.apply(Command::Bin(Box::new(write))).map(drop)
@@ -438,7 +436,7 @@ impl Restorer {
     }
 
     /// Restores episodes and uploads of one mount.
-    fn restore_broadcasts(&mut self, items: &mut [&mut Candidate]) -> Result<(), Status> {
+    fn restore_broadcasts(&mut self, items: &mut [&mut Candidate]) -> Result<(), BackupError> {
         let now_ms = self.context.clock.now_ms();
         for batch in items.chunks_mut(EPISODES_PER_WRITE) {
             self.step(batch, |_, catalog, items| {
@@ -450,7 +448,7 @@ impl Restorer {
     }
 
     /// Notes what the restored items lack, and takes from the bin what has returned from a backup in the same form.
-    fn finish(&mut self, items: &mut [Candidate]) -> Result<(), Status> {
+    fn finish(&mut self, items: &mut [Candidate]) -> Result<(), BackupError> {
         let (catalog, mut unnecessary) = (self.catalog(), Vec::new());
         let files = BTreeSet::from_iter(items.iter().filter(|it| it.kind == Kind::File).map(|it| it.name.clone()));
         let has_file =

@@ -5,24 +5,24 @@ use std::time::Duration;
 
 use autoradio_files::{
     DataError, Notice,
-    data::{LastBackup, Progress},
+    data::{
+        LastBackup, Progress,
+        operations::{self, Kind, Operation},
+    },
 };
 use autoradio_machine::NodeId;
 use autoradio_placement::{ClusterView, nodes::eligibility::is_alive, settings::ArchiveSettings};
-use autoradio_runtime::{aligned, backoff::Backoff, problems::Problems};
+use autoradio_runtime::{aligned, backoff::Backoff};
 use autoradio_text::duration::DAY_MS;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{
+use crate::{
+    Context,
     places::{self, Place},
     probe,
     restore_data::{Source, WantedAudio},
     write,
-};
-use crate::{
-    Context,
-    operations::{self, Kind, Operation},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -43,23 +43,20 @@ fn is_due(last: Option<&LastBackup>, place: &str, now_ms: u64) -> bool {
 }
 
 /// The node that writes backups: the reachable member with the lowest id, which keeps a folder's backup on one machine.
-pub(crate) fn writer(view: &ClusterView) -> NodeId {
+#[must_use]
+pub fn writer(view: &ClusterView) -> NodeId {
     let earlier = view.catalog.members.keys().copied().filter(|node| *node < view.me && is_alive(view, *node));
     earlier.min().unwrap_or(view.me)
 }
 
 /// Runs until it is dropped.
-pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'static, ()> {
+pub fn run_nightly_backups(context: Context) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        tokio::join!(
-            Box::pin(write_backups(&context, &problems)),
-            probe::run(&context, &problems),
-            Box::pin(restore_audio(&context))
-        );
+        tokio::join!(Box::pin(write_backups(&context)), probe::run(&context), Box::pin(restore_audio(&context)));
     })
 }
 
-async fn write_backups(context: &Context, problems: &Problems) {
+async fn write_backups(context: &Context) {
     let (mut failure, mut backoff) = (Notice::default(), Backoff::new(RETRY_DELAY.0, RETRY_DELAY.1));
     let mut failed = None::<(ArchiveSettings, bool, Instant)>;
     // The time and the error of the last request that this node has run.
@@ -85,7 +82,7 @@ async fn write_backups(context: &Context, problems: &Problems) {
             failed = None;
         }
         if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
-            failure.set(problems, None);
+            failure.set(&context.problems, None);
             backoff.reset();
             failed = None;
             continue;
@@ -104,7 +101,10 @@ async fn write_backups(context: &Context, problems: &Problems) {
         };
         let has_failed = error.is_some();
         finished = requested.map(|operation| (operation.requested_ms, error.as_ref().map(ToString::to_string)));
-        failure.set(problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
+        failure.set(
+            &context.problems,
+            error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)),
+        );
         // A backup that could not be noted waits too.
         failed =
             (has_failed || is_needed()).then(|| (settings.clone(), is_known, Instant::now() + backoff.next_delay()));
@@ -138,7 +138,7 @@ async fn open(settings: &ArchiveSettings) -> Result<Box<dyn autoradio_files::Obj
     if settings.url.is_empty() {
         return Err(DataError::Blocked("the place for backups was removed before the work began".into()));
     }
-    places::open(settings).await
+    places::open_place(settings).await
 }
 
 fn first_problem(problems: Vec<String>) -> Result<(), DataError> {

@@ -9,11 +9,9 @@ use autoradio_machine::{
 };
 use autoradio_placement::mounts::aac_sibling::is_sibling;
 use bytes::Bytes;
-use tonic::Status;
 
 use crate::{
-    cluster_settings::shown,
-    import_record,
+    BackupError, import_record,
     items::{Candidate, Content, Kind, Selection, State},
 };
 
@@ -33,7 +31,7 @@ const NOT_RESTORED: &str =
     "a restore never brings it back, because it may have been revoked; create it again if you want it";
 
 /// The cluster into which a run is restored.
-pub(super) struct Target {
+pub(crate) struct Target {
     pub machine: Machine,
     /// The settings that the node's options give.
     pub options: Settings,
@@ -52,7 +50,7 @@ fn settings(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
             !stored.contains_key(setting) && (MANUAL_SETTINGS.contains(setting) || options.contains_key(setting))
         });
         if needs_decision {
-            let value = shown(*setting, value);
+            let value = setting.shown(value);
             item.end(State::Skipped, format!("it was {value}; change the cluster setting if you want that value"));
         }
         Some(item)
@@ -110,7 +108,7 @@ fn in_bin(catalog: &Catalog, others: &[Candidate]) -> Vec<Candidate> {
 }
 
 /// All items of a snapshot. `target` is `None` if the snapshot is to become a new cluster.
-pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
+pub(crate) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     let (catalog, mut all) = (saved.catalog(), settings(saved, target));
     // The cluster creates the siblings itself.
     let mounts = catalog.mounts.iter().filter(|(_, mount)| !is_sibling(mount));
@@ -148,7 +146,7 @@ pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
 
 /// The positions of the items that some texts name, and of their parts: all that belongs to a mount, and the episodes of
 /// a show.
-fn with_parts(items: &[Candidate], texts: &[String], place: &str) -> Result<BTreeSet<usize>, Status> {
+fn with_parts(items: &[Candidate], texts: &[String], place: &str) -> Result<BTreeSet<usize>, BackupError> {
     let mut chosen = Selection::of(items, texts, place)?.all;
     let wholes = || chosen.iter().map(|at| &items[*at].content);
     let mounts = BTreeSet::from_iter(wholes().filter_map(|it| match it {
@@ -168,12 +166,12 @@ fn with_parts(items: &[Candidate], texts: &[String], place: &str) -> Result<BTre
 }
 
 /// Splits the items that `only` names, or all, into those to restore and those that `except` names.
-pub(super) fn choose(
+pub(crate) fn choose(
     items: Vec<Candidate>,
     only: &[String],
     except: &[String],
     run: u64,
-) -> Result<(Vec<Candidate>, Vec<Candidate>), Status> {
+) -> Result<(Vec<Candidate>, Vec<Candidate>), BackupError> {
     let place = format!("run {run} of the backup");
     let (included, excluded) = (with_parts(&items, only, &place)?, with_parts(&items, except, &place)?);
     let (mut chosen, mut left_out) = (Vec::new(), Vec::new());

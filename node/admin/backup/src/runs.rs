@@ -4,20 +4,18 @@ use std::collections::BTreeSet;
 
 use autoradio_files::{DataError, ObjectStore, layout::timestamp};
 use autoradio_machine::KeptRuns;
-use autoradio_proto::{
-    failure,
-    keep::{BackupRun, selection},
-};
+use autoradio_proto::keep::{BackupRun, selection};
 use autoradio_text::{Action, advise};
-use tonic::Status;
+use futures_util::future::BoxFuture;
 
-use super::{
+use crate::{
+    BackupError,
     manifest::{self, Manifest},
     retention::{self, Ended},
 };
 
 /// One run of a backup.
-pub(super) struct Run {
+pub(crate) struct Run {
     pub number: u64,
     /// `None` if it is damaged.
     pub manifest: Option<Manifest>,
@@ -28,7 +26,7 @@ pub(super) struct Run {
 impl Run {
     /// What the retention needs to know, unless the run was interrupted or its manifest is damaged. A damaged run stays
     /// like an incomplete one, because its chunks may return.
-    pub(super) fn ended(&self) -> Option<Ended> {
+    pub(crate) fn ended(&self) -> Option<Ended> {
         let manifest = self.manifest.as_ref().filter(|it| it.has_ended())?;
         Some(Ended {
             number: self.number,
@@ -48,7 +46,7 @@ impl Run {
 }
 
 /// The runs of a backup, oldest first.
-pub(super) async fn read(store: &dyn ObjectStore) -> Result<Vec<Run>, DataError> {
+pub(crate) async fn read(store: &dyn ObjectStore) -> Result<Vec<Run>, DataError> {
     let mut manifests = Vec::new();
     for number in manifest::numbers(store).await? {
         manifests.push((number, Manifest::read(store, number).await?));
@@ -61,12 +59,23 @@ pub(super) async fn read(store: &dyn ObjectStore) -> Result<Vec<Run>, DataError>
     Ok(manifests.into_iter().map(run).collect())
 }
 
-pub(super) fn no_backup(place: &str) -> Status {
-    failure::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote"))
+fn no_backup(place: &str) -> BackupError {
+    BackupError::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote"))
 }
 
-/// The rows of `radioctl backup list`.
-pub(super) fn describe(runs: &[Run], keep: KeptRuns) -> Vec<BackupRun> {
+/// The rows of `radioctl backup list`. A place without runs is an error.
+pub fn list_runs<'a>(
+    store: &'a dyn ObjectStore,
+    place: &'a str,
+    keep: KeptRuns,
+) -> BoxFuture<'a, Result<Vec<BackupRun>, BackupError>> {
+    Box::pin(async move {
+        let runs = read(store).await?;
+        if runs.is_empty() { Err(no_backup(place)) } else { Ok(describe(&runs, keep)) }
+    })
+}
+
+pub(crate) fn describe(runs: &[Run], keep: KeptRuns) -> Vec<BackupRun> {
     let mut kept = retention::kept(&Vec::from_iter(runs.iter().filter_map(Run::ended)), keep);
     let describe = |run: &Run| BackupRun {
         number: run.number,
@@ -79,7 +88,7 @@ pub(super) fn describe(runs: &[Run], keep: KeptRuns) -> Vec<BackupRun> {
 }
 
 /// Reads a chunk. Returns `None` if it is missing or damaged.
-pub(super) async fn read_chunk(store: &dyn ObjectStore, digest: &str) -> Result<Option<bytes::Bytes>, DataError> {
+pub(crate) async fn read_chunk(store: &dyn ObjectStore, digest: &str) -> Result<Option<bytes::Bytes>, DataError> {
     match store.get(&manifest::chunk_key(digest)).await {
         Ok(data) => Ok(Some(data).filter(|data| manifest::digest(data) == digest)),
         Err(error) if store.list(manifest::CHUNKS).await?.iter().any(|(name, _)| name == digest) => Err(error),
@@ -88,7 +97,7 @@ pub(super) async fn read_chunk(store: &dyn ObjectStore, digest: &str) -> Result<
 }
 
 /// Reads a run's snapshot. The inner error is the key of a chunk that is missing or damaged.
-pub(super) async fn read_snapshot(
+pub(crate) async fn read_snapshot(
     store: &dyn ObjectStore,
     manifest: &Manifest,
 ) -> Result<Result<Vec<u8>, String>, DataError> {
@@ -101,7 +110,11 @@ pub(super) async fn read_snapshot(
 }
 
 /// The runs that a restore may use, oldest first. It tries the last one first.
-pub(super) fn usable<'a>(runs: &'a [Run], wanted: Option<selection::Run>, place: &str) -> Result<&'a [Run], Status> {
+pub(crate) fn usable<'a>(
+    runs: &'a [Run],
+    wanted: Option<selection::Run>,
+    place: &str,
+) -> Result<&'a [Run], BackupError> {
     let time_of = |run: &Run| run.manifest.as_ref().map(|it| it.time_ms);
 
     match wanted {
@@ -109,12 +122,12 @@ pub(super) fn usable<'a>(runs: &'a [Run], wanted: Option<selection::Run>, place:
         None => Ok(runs),
         Some(selection::Run::Number(number)) => {
             let found = runs.iter().find(|run| run.number == number).map(std::slice::from_ref);
-            found.ok_or_else(|| failure::not_found(advise!(Action::ListBackups, "{place} has no run {number}")))
+            found.ok_or_else(|| BackupError::not_found(advise!(Action::ListBackups, "{place} has no run {number}")))
         }
         Some(selection::Run::UntilMs(until_ms)) => {
             let last = runs.iter().rposition(|run| time_of(run).is_some_and(|time_ms| time_ms <= until_ms));
             let none = || {
-                failure::not_found(advise!(
+                BackupError::not_found(advise!(
                     Action::ListBackups,
                     "{place} has no run from {} or earlier",
                     timestamp(until_ms)

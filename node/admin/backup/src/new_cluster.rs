@@ -1,27 +1,27 @@
-//! Creates a cluster from a snapshot of the replicated store.
+//! Decodes a snapshot of the replicated store, and prepares it to become a new cluster.
 
 use autoradio_cluster::trust;
 use autoradio_etcd::backup;
 use autoradio_files::data::Gap;
-use autoradio_machine::{Command, DeleteRequest, Machine, Setting, hex_id};
+use autoradio_machine::{Command, DeleteRequest, Machine, Setting};
 use autoradio_placement::status::data_copies::HISTORY;
-use autoradio_proto::{failure, keep::RestoreReply};
 use autoradio_recording::Recordings;
 use autoradio_text::shell;
+use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
-use tonic::Status;
 
-use crate::{Recovery, error::from_refusal};
+use crate::BackupError;
 
-/// Decodes a snapshot of the replicated store.
-pub(crate) async fn parse_store(file: Vec<u8>) -> Result<Machine, Status> {
-    let state =
-        spawn_blocking(move || backup::read(&file)).await.map_err(|error| Status::internal(error.to_string()))?;
-    state.map_err(|error| failure::invalid(error.to_string()))
+pub fn parse_store(file: Vec<u8>) -> BoxFuture<'static, Result<Machine, BackupError>> {
+    Box::pin(async move {
+        let state = spawn_blocking(move || backup::read(&file)).await?;
+        state.map_err(|error| BackupError::invalid(error.to_string()))
+    })
 }
 
-/// Creates a cluster from a snapshot. The cluster notes that it lacks the data outside the store, until that is restored.
-pub(crate) async fn create_cluster(daemon: &dyn Recovery, mut state: Machine) -> Result<RestoreReply, Status> {
+/// Records in a snapshot that its cluster lacks the data outside the store, until that is restored. Returns notes for
+/// the user.
+pub fn prepare_new_cluster(state: &mut Machine) -> Result<Vec<String>, BackupError> {
     let (now_ms, catalog) = (trust::now_ms(), state.catalog());
     let reason = || "the cluster was then restored from a backup".to_owned();
     let recorded = catalog.mounts.iter().filter(|(_, mount)| mount.record_s.is_some());
@@ -34,25 +34,17 @@ pub(crate) async fn create_cluster(daemon: &dyn Recovery, mut state: Machine) ->
             tracing::warn!(%refusal, "cannot note which data the restored cluster lacks");
         }
     }
-    let notes = release_shared_places(&mut state)?;
-    let made = daemon.restore(state).await?;
-    Ok(RestoreReply {
-        cluster_id: hex_id(made.identity.cluster_id),
-        node_id: hex_id(made.identity.node_id),
-        revision: made.revision,
-        mounts: u32::try_from(made.mounts).unwrap_or(u32::MAX),
-        notes,
-    })
+    release_shared_places(state)
 }
 
 /// A restore may be a trial beside the original cluster, which must keep its nightly backup to itself.
-fn release_shared_places(state: &mut Machine) -> Result<Vec<String>, Status> {
+fn release_shared_places(state: &mut Machine) -> Result<Vec<String>, BackupError> {
     let settings = state.catalog().settings;
     let place = |setting| settings.get(&setting).filter(|place| !place.is_empty());
     let mut notes = Vec::new();
     if let Some(place) = place(Setting::Backup) {
         let delete = Command::Delete(DeleteRequest { key: Setting::Backup.key(), ..DeleteRequest::default() });
-        state.apply(0, &delete).result.map_err(|refusal| from_refusal(&refusal))?;
+        state.apply(0, &delete).result?;
         let command = format!("radioctl cluster set backup {}", shell::quote(place));
         notes.push(format!("the nightly backup is off. If this cluster replaces the old one, run: {command}"));
     }

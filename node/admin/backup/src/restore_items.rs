@@ -2,24 +2,20 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_cluster::caller::Requester;
 use autoradio_library::NeededAudio;
 use autoradio_machine::{Catalog, Machine, bin::Item};
 use autoradio_proto::keep::Selection;
 use tokio::task::spawn_blocking;
-use tonic::Status;
 
-use super::{
-    contents::{self, Target},
-    restore_data::{Source, WantedAudio},
-};
 use crate::{
+    BackupError, RestoreWriter,
+    contents::{self, Target},
     items::{self, Candidate, Content, Restoration, State},
-    mounts,
+    restore_data::{Source, WantedAudio},
 };
 
 /// The result of restoring a run's configuration. The audio, the history and the recordings are still to be copied.
-pub(super) struct Restored {
+pub(crate) struct Restored {
     pub items: Vec<Candidate>,
     /// The catalog as it is now, or as it would be after a dry run.
     pub catalog: Catalog,
@@ -36,19 +32,21 @@ fn audio_of(item: &Candidate, running: &Catalog) -> Vec<NeededAudio> {
     }
 }
 
-pub(super) async fn run(
+pub(crate) async fn run(
     source: Source<'_>,
-    asker: &Requester,
-    (run, saved): (u64, Machine),
+    writer: Arc<dyn RestoreWriter>,
+    run: u64,
+    saved: Machine,
     selection: &Selection,
-) -> Result<Restored, Status> {
+) -> Result<Restored, BackupError> {
     let (raft, saved) = (&source.context.raft, Arc::new(saved));
     source.progress.begin("comparing the configuration with the backup".into());
-    let running = mounts::current(raft).await?;
+    raft.barrier().await?;
+    let running = raft.catalog();
     let target = Target { machine: raft.read(Machine::clone), options: raft.configured_settings().clone() };
     let (state, Selection { only, except, .. }) = (saved.clone(), selection.clone());
     let choose = spawn_blocking(move || contents::choose(contents::all(&state, Some(&target)), &only, &except, run));
-    let (mut items, mut left_out) = choose.await.map_err(|error| Status::internal(error.to_string()))??;
+    let (mut items, mut left_out) = choose.await??;
     let (missing, lost) = source.missing(&Vec::from_iter(items.iter().flat_map(|it| audio_of(it, &running)))).await?;
     let [missing, lost] = [missing, lost].map(|all| BTreeSet::from_iter(all.iter().map(|it| it.audio)));
     let needs_any =
@@ -58,7 +56,7 @@ pub(super) async fn run(
     }
     source.progress.begin("restoring the configuration".into());
     let restoration = Restoration { items, saved: Some(saved), is_dry_run: source.is_dry_run };
-    let (mut items, catalog) = Box::pin(items::restore(source.context, asker, restoration)).await?;
+    let (mut items, catalog) = items::restore(source.context, writer, restoration).await?;
     for item in items.iter_mut().filter(|item| item.state == State::Present && needs_any(item, &missing)) {
         item.end(State::Restored, "its audio was missing");
     }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::bin::Item;
-use autoradio_proto::failure;
-use tonic::Status;
 
 use super::{Candidate, Content, Kind};
+use crate::BackupError;
 
 /// The most names in one request, besides ids. Each is compared with every item.
 const PATTERNS_MAX: usize = 100;
@@ -60,10 +59,10 @@ impl Pattern {
 
 /// The positions of the chosen items in a list.
 #[derive(Debug, Default)]
-pub(crate) struct Selection {
-    pub(crate) all: BTreeSet<usize>,
+pub struct Selection {
+    pub all: BTreeSet<usize>,
     /// Those that were chosen by their ids.
-    pub(crate) by_id: BTreeSet<usize>,
+    pub by_id: BTreeSet<usize>,
 }
 
 impl Selection {
@@ -71,7 +70,7 @@ impl Selection {
     ///
     /// # Errors
     /// A text matches no item, which is probably a typing mistake.
-    pub(crate) fn of(items: &[Candidate], texts: &[String], place: &str) -> Result<Self, Status> {
+    pub fn of(items: &[Candidate], texts: &[String], place: &str) -> Result<Self, BackupError> {
         let (wanted, mut unknown) = (BTreeSet::from_iter(texts), BTreeSet::from_iter(texts));
         let mut by_id = BTreeSet::new();
         for (index, item) in items.iter().enumerate().filter(|_| !texts.is_empty()) {
@@ -82,7 +81,7 @@ impl Selection {
             }
         }
         if unknown.len() > PATTERNS_MAX {
-            return Err(failure::invalid(format!("give at most {PATTERNS_MAX} names at a time, or give ids")));
+            return Err(BackupError::invalid(format!("give at most {PATTERNS_MAX} names at a time, or give ids")));
         }
         let mut all = by_id.clone();
         for text in unknown {
@@ -93,14 +92,16 @@ impl Selection {
                 let named = matching(&Pattern { kind: None, name: text.to_lowercase() });
                 if let Some(first) = named.first().filter(|_| named != found) {
                     let (kind, word) = (items[*first].kind.name(), text.to_lowercase());
-                    return Err(failure::invalid(format!(
+                    return Err(BackupError::invalid(format!(
                         "{text:?} is both a name and a kind of items; write {kind}:{text} for the name, or {word}: for \
                          the kind"
                     )));
                 }
             }
             if found.is_empty() && !(pattern.kind.is_some() && pattern.name.is_empty()) {
-                return Err(failure::not_found(format!("nothing in {place} is named {text:?}; nothing was changed")));
+                return Err(BackupError::not_found(format!(
+                    "nothing in {place} is named {text:?}; nothing was changed"
+                )));
             }
             all.extend(found);
         }
@@ -130,9 +131,7 @@ mod tests {
             track(2, "Jazzy/shows"),
             Candidate::new(Kind::Mount, "/a/b", Content::None),
         ];
-        let chosen = |text: &str| {
-            Selection::of(&items, &[text.into()], "the bin").map(|it| Vec::from_iter(it.all)).map_err(|it| it.code())
-        };
+        let chosen = |text: &str| Selection::of(&items, &[text.into()], "the bin").map(|it| Vec::from_iter(it.all));
         for (text, expected) in [
             ("/a", &[0][..]),
             ("dj:/a", &[1]),
@@ -147,11 +146,11 @@ mod tests {
             ("playlists", &[]),
             ("shows:", &[2]),
         ] {
-            assert_eq!(chosen(text), Ok(expected.to_vec()), "{text}");
+            assert_eq!(chosen(text).unwrap(), expected, "{text}");
         }
-        assert_eq!(chosen("Shows"), Err(tonic::Code::InvalidArgument));
+        assert!(matches!(chosen("Shows"), Err(BackupError::Invalid(_))));
         for text in ["", "/", "Jaz", "dj:Jazz", "song:Jazz"] {
-            assert_eq!(chosen(text), Err(tonic::Code::NotFound), "{text}");
+            assert!(matches!(chosen(text), Err(BackupError::NotFound(_))), "{text}");
         }
     }
 }

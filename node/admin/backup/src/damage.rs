@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_files::{DataError, ObjectStore, data::Transferred};
 use autoradio_library::Library;
 
-use super::{
+use crate::{
     audio_index::Series,
     runs::{self, Run},
 };
@@ -21,7 +21,7 @@ async fn mark(store: &dyn ObjectStore, run: &mut Run) -> Result<bool, DataError>
 }
 
 /// Returns a sentence for each run whose configuration has turned out to be damaged. With `verify`, it reads every chunk.
-pub(super) async fn check_snapshots(
+pub(crate) async fn check_snapshots(
     store: &dyn ObjectStore,
     runs: &mut [Run],
     verify: bool,
@@ -48,7 +48,7 @@ pub(super) async fn check_snapshots(
 
 /// Moves the damage that concerns the new run into the problems of `saved`. Returns a sentence for each earlier run that
 /// has turned out to lack audio. `older` holds, by run, the audio that the new run does not have.
-pub(super) async fn check_audio(
+pub(crate) async fn check_audio(
     store: &dyn ObjectStore,
     runs: &mut [Run],
     older: &BTreeMap<u64, Series>,

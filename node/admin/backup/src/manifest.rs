@@ -7,13 +7,13 @@ use autoradio_machine::{Machine, hex_id};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-pub(super) const FOLDER: &str = "runs";
-pub(super) const CHUNKS: &str = "configuration";
+pub(crate) const FOLDER: &str = "runs";
+pub(crate) const CHUNKS: &str = "configuration";
 const VERSION: u32 = 1;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Manifest {
+pub(crate) struct Manifest {
     version: u32,
     /// When the run began, in milliseconds since 1970.
     pub time_ms: u64,
@@ -44,21 +44,21 @@ fn first_datasets() -> Vec<String> {
     vec!["history".into(), "recordings".into()]
 }
 
-pub(super) fn digest(data: &[u8]) -> String {
+pub(crate) fn digest(data: &[u8]) -> String {
     Sha256::digest(data).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-pub(super) fn chunk_key(digest: &str) -> String {
+pub(crate) fn chunk_key(digest: &str) -> String {
     format!("{CHUNKS}/{digest}")
 }
 
 /// Runs are numbered, because a clock can be wrong.
-pub(super) fn key(number: u64) -> String {
+pub(crate) fn key(number: u64) -> String {
     format!("{FOLDER}/{number:08}.json")
 }
 
 /// The numbers of a backup's runs, oldest first.
-pub(super) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
+pub(crate) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
     let names = store.list(FOLDER).await?;
     let number = |name: &str| name.strip_suffix(".json")?.parse::<u32>().ok().map(u64::from);
     let mut numbers: Vec<_> = names.iter().filter_map(|(name, _)| number(name)).collect();
@@ -67,13 +67,13 @@ pub(super) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataErr
 }
 
 impl Manifest {
-    pub(super) fn new(machine: &Machine, time_ms: u64) -> Self {
+    pub(crate) fn new(machine: &Machine, time_ms: u64) -> Self {
         let members = machine.catalog().members.keys().copied().map(hex_id).collect();
         Self { version: VERSION, time_ms, members, ..Self::default() }
     }
 
     /// Returns `None` if the manifest is damaged.
-    pub(super) async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
+    pub(crate) async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
         match serde_json::from_slice::<Self>(&store.get(&key(number)).await?).ok() {
             Some(Self { version, .. }) if version > VERSION => Err(DataError::Store(format!(
                 "the backup has format version {version}, which this release cannot read; upgrade this node"
@@ -82,31 +82,31 @@ impl Manifest {
         }
     }
 
-    pub(super) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
+    pub(crate) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
         store.put(&key(number), serde_json::to_vec_pretty(self).expect("plain data always serializes").into()).await
     }
 
     /// Earlier releases wrote `complete` at the end, and had no `is_finished`.
-    pub(super) fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.is_finished || !self.complete.is_empty()
     }
 
     /// The digests of all chunks that the run needs.
-    pub(super) fn digests(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn digests(&self) -> impl Iterator<Item = &String> {
         self.chunks.iter().chain(&self.audio)
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.unreachable_ms.is_none() && self.datasets.iter().all(|name| self.complete.contains_key(name))
     }
 
     /// The time up to which the run has all data of the kinds that it saved completely.
-    pub(super) fn saved_ms(&self) -> u64 {
+    pub(crate) fn saved_ms(&self) -> u64 {
         self.unreachable_ms.unwrap_or(self.time_ms)
     }
 
     /// Whether a cluster made this run, or was restored or recovered from the cluster that did.
-    pub(super) fn belongs_to(&self, machine: &Machine) -> bool {
+    pub(crate) fn belongs_to(&self, machine: &Machine) -> bool {
         let known = machine.catalog().members.keys().copied().chain(machine.removed()).map(hex_id).collect::<Vec<_>>();
         self.members.iter().any(|member| known.contains(member))
     }
