@@ -8,7 +8,7 @@ use super::old_targets;
 const QUIET: [&str; 5] = ["h2", "hickory_server", "hyper", "tonic", "tower"];
 
 /// The log level for openraft, which is silenced unless debugging is on because it reports an unreachable node several
-/// times per second. `autoradio_placement::cluster_log` logs each change in reachability once instead.
+/// times per second. Placement's `cluster_log` logs each change in reachability once instead.
 fn openraft(spec: &str) -> LevelFilter {
     match level(spec) {
         Some(LevelFilter::DEBUG) => LevelFilter::WARN,
