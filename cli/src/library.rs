@@ -20,7 +20,7 @@ use serde_json::json;
 use tonic::Status;
 
 pub(crate) use self::{
-    upload::transfer::{CHUNK_TIMEOUT, Chunk, Destination, Transfer, TransferError, hex, sha256},
+    upload::transfer::{CHUNK_TIMEOUT, Chunk, Destination, Transfer, TransferError, sha256},
     walk::library_path,
 };
 use crate::{

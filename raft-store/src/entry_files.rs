@@ -8,6 +8,8 @@ use std::{
     sync::Arc,
 };
 
+use data_encoding::HEXLOWER;
+
 use crate::{files, threads::Mutex};
 
 const UNPOISONED: &str = "the removed keys lock is not poisoned";
@@ -37,7 +39,7 @@ impl EntryFiles {
     }
 
     fn path(&self, key: &[u8]) -> PathBuf {
-        self.dir.join(key.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+        self.dir.join(HEXLOWER.encode(key))
     }
 
     pub(crate) fn read(&self, key: &[u8]) -> io::Result<Vec<u8>> {

@@ -12,7 +12,7 @@ use std::{
 };
 
 use autoradio_runtime::backoff::jittered;
-use base64::Engine;
+use data_encoding::BASE64;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -122,7 +122,7 @@ impl Encoder {
 
     fn head(&self, node: SocketAddr) -> String {
         let (user, password) = &self.login;
-        let login = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
+        let login = BASE64.encode(format!("{user}:{password}").as_bytes());
         format!(
             "SOURCE {} HTTP/1.0\r\nHost: {node}\r\nAuthorization: Basic {login}\r\nUser-Agent: autoradio-demo\r\n\
              Content-Type: {}\r\nice-name: autoradio demo\r\n\r\n",

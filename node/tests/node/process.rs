@@ -11,7 +11,7 @@ use std::{
 use autoradio_launcher::{LoopbackNode, Process, TIMEOUT, wait_until};
 use autoradio_proto::admin::{CreateMountRequest, MountSettings, StatusRequest, admin_client::AdminClient};
 use autoradio_runtime::open_files;
-use base64::Engine;
+use data_encoding::BASE64;
 use rustix::process::Signal;
 
 use crate::support::NODE;
@@ -129,7 +129,7 @@ fn process_pause_does_not_count_towards_the_hold_time() {
     let created = tokio::runtime::Runtime::new()
         .unwrap()
         .block_on(async { AdminClient::connect(url).await.unwrap().create_mount(request).await.unwrap().into_inner() });
-    let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{}", created.password));
+    let login = BASE64.encode(format!("source:{}", created.password).as_bytes());
     let connect = |request: &str| {
         let mut stream = TcpStream::connect_timeout(&node.http, TIMEOUT).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();

@@ -8,7 +8,7 @@ use autoradio_node::context::Context;
 use autoradio_proto::admin::{
     CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, PutFileRequest, admin_client::AdminClient,
 };
-use base64::Engine;
+use data_encoding::BASE64;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -59,7 +59,7 @@ struct MountLogin {
 
 impl MountLogin {
     fn password(&self) -> String {
-        let login = base64::engine::general_purpose::STANDARD.decode(&self.login["Basic ".len()..]).expect("base64");
+        let login = BASE64.decode(&self.login.as_bytes()["Basic ".len()..]).expect("base64");
         String::from_utf8_lossy(&login["source:".len()..]).into_owned()
     }
 }

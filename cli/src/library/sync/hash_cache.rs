@@ -9,14 +9,12 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use ring::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
+use sha2::{Digest, Sha256};
 
 use crate::{
     input,
-    library::{
-        upload::transfer::hex,
-        walk::{LocalFile, Stamp},
-    },
+    library::walk::{LocalFile, Stamp},
 };
 
 /// The most files of one folder. The library holds no more tracks.
@@ -45,8 +43,8 @@ impl HashCache {
     /// Loads the cache for a `local` folder and its `folder` in the library. A missing or damaged file counts as empty.
     pub(super) fn load(cache_folder: Option<PathBuf>, local: &Path, folder: &str) -> Self {
         let local = path::absolute(local).unwrap_or_else(|_| local.into()).components().collect::<PathBuf>();
-        let key = digest(&SHA256, &[local.as_os_str().as_bytes(), b"\0", folder.as_bytes()].concat());
-        let file = cache_folder.map(|cache_folder| cache_folder.join(hex(&key.as_ref()[..16]) + ".json"));
+        let key = Sha256::digest([local.as_os_str().as_bytes(), b"\0", folder.as_bytes()].concat());
+        let file = cache_folder.map(|cache_folder| cache_folder.join(HEXLOWER.encode(&key[..16]) + ".json"));
         let stored = file.as_ref().and_then(|file| input::read(file, FILE_BYTES_MAX).ok());
         let entries = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
         Self { file, entries, is_changed: false }

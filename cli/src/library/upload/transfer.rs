@@ -8,7 +8,8 @@ use std::{
 
 use autoradio_proto::admin::{TRACK_CHUNK_BYTES, UploadTrackReply, UploadTrackRequest};
 use bytes::Bytes;
-use ring::digest::{Context, SHA256};
+use data_encoding::HEXLOWER;
+use sha2::{Digest, Sha256};
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncSeekExt},
@@ -183,15 +184,11 @@ async fn read_chunk(file: &mut File, offset: u64, bytes: u64) -> io::Result<Byte
 
 /// The hash of a file's first `bytes`, in hexadecimal.
 pub(crate) async fn sha256(file: &Path, bytes: u64) -> io::Result<String> {
-    let (mut file, mut hash) = (File::open(file).await?, Context::new(&SHA256));
+    let (mut file, mut hash) = (File::open(file).await?, Sha256::new());
     for offset in (0..bytes).step_by(TRACK_CHUNK_BYTES) {
-        hash.update(&read_chunk(&mut file, offset, bytes).await?);
+        hash.update(read_chunk(&mut file, offset, bytes).await?);
     }
-    Ok(hex(hash.finish().as_ref()))
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    Ok(HEXLOWER.encode(&hash.finalize()))
 }
 
 #[cfg(test)]

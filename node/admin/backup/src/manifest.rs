@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_files::{DataError, ObjectStore, data::Gap};
 use autoradio_machine::{Machine, hex_id};
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -45,7 +46,7 @@ fn first_datasets() -> Vec<String> {
 }
 
 pub(crate) fn digest(data: &[u8]) -> String {
-    Sha256::digest(data).iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&Sha256::digest(data))
 }
 
 pub(crate) fn chunk_key(digest: &str) -> String {

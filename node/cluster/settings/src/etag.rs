@@ -10,6 +10,7 @@ use autoradio_machine::{
     library::{Download, Playlist},
 };
 use autoradio_proto::admin::{DjInfo, MountSettings, ShowSettings};
+use data_encoding::HEXLOWER;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -41,7 +42,7 @@ impl ETag {
 
     fn of_json(json: &str) -> Self {
         let digest = Sha256::digest(json);
-        Self(format!("\"{}\"", digest[..12].iter().map(|byte| format!("{byte:02x}")).collect::<String>()))
+        Self(format!("\"{}\"", HEXLOWER.encode(&digest[..12])))
     }
 
     /// The tag of a mount. Its DJs have tags of their own.

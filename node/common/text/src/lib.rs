@@ -11,6 +11,7 @@
 //! - [`shell`] quotes the arguments of commands that people copy.
 
 mod advice;
+pub mod base64;
 pub mod clock;
 pub mod credits;
 pub mod duration;

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_text::sanitize;
-use base64::{
-    Engine, alphabet,
-    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
-};
+use autoradio_text::{base64, sanitize};
+use data_encoding::BASE64;
 
 use crate::charset::to_text;
 
@@ -99,8 +96,7 @@ impl RequestHead {
             return None;
         }
         // Accept Base64 without padding, because embedded encoders omit the padding.
-        let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-        let bytes = GeneralPurpose::new(&alphabet::STANDARD, config).decode(encoded.trim()).ok()?;
+        let bytes = base64::decode_with_optional_padding(encoded.trim().as_bytes())?;
         let text = to_text(&bytes, None);
         if text.chars().any(char::is_control) {
             return None;
@@ -185,7 +181,7 @@ impl RequestHead {
 /// The value of an `Authorization` header with these credentials (RFC 7617).
 #[must_use]
 pub fn basic_authorization(user: impl AsRef<[u8]>, password: impl AsRef<[u8]>) -> String {
-    format!("Basic {}", STANDARD.encode([user.as_ref(), password.as_ref()].join(&b':')))
+    format!("Basic {}", BASE64.encode(&[user.as_ref(), password.as_ref()].join(&b':')))
 }
 
 /// The value of the first header with this lower-case name.

@@ -12,7 +12,7 @@ use autoradio_machine::library::DownloadState;
 use data_encoding::HEXLOWER;
 use flate2::read::MultiGzDecoder;
 use hyper::header;
-use ring::digest::{SHA256, digest};
+use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
 use url::Url;
 
@@ -73,7 +73,7 @@ pub(crate) struct Found {
 }
 
 fn short_hash(text: &str) -> String {
-    HEXLOWER.encode(&digest(&SHA256, text.as_bytes()).as_ref()[..16])
+    HEXLOWER.encode(&Sha256::digest(text.as_bytes())[..16])
 }
 
 fn modified_ms(response: &Response) -> Option<u64> {

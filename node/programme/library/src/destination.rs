@@ -5,7 +5,7 @@ use autoradio_machine::{
     library::{Track, TrackId},
 };
 use autoradio_text::unicode;
-use ring::digest::{self, SHA256};
+use sha2::{Digest, Sha256};
 
 use crate::{TrackIndex, Upload};
 
@@ -41,8 +41,8 @@ impl Destination {
 }
 
 /// It includes the mount, so that nobody gets another mount's track by stating its hash.
-pub(crate) fn scoped_hash(mount: Option<&MountName>, data: &[u8]) -> digest::Digest {
-    digest::digest(&SHA256, &[mount.map_or("", MountName::as_str).as_bytes(), b"\0", data].concat())
+pub(crate) fn scoped_hash(mount: Option<&MountName>, data: &[u8]) -> [u8; 32] {
+    Sha256::digest([mount.map_or("", MountName::as_str).as_bytes(), b"\0", data].concat()).into()
 }
 
 /// An uploaded file, and its place.

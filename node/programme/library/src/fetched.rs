@@ -16,7 +16,7 @@ use autoradio_machine::{
 use autoradio_text::invalid;
 use data_encoding::HEXLOWER;
 use futures_util::future::BoxFuture;
-use ring::digest::{self, SHA256};
+use sha2::{Digest, Sha256};
 
 use crate::{
     Library, LibraryError, Person, Task, UNDO_MS, Upload, WorkPermit,
@@ -37,7 +37,7 @@ pub struct FetchedFile {
     library: Library,
     file: Arc<File>,
     bytes: u64,
-    hash: digest::Context,
+    hash: Sha256,
 }
 
 /// The measurements, the tags and the cover of a [`FetchedFile`].
@@ -72,7 +72,7 @@ impl Library {
             let create =
                 move |_: &_| tempfile::tempfile_in(folder).and_then(|file| share_with_ffmpeg(&file).map(|()| file));
             let file = Arc::new(self.0.files.on_disk(create).await?);
-            Ok(FetchedFile { library: self.clone(), file, bytes: 0, hash: digest::Context::new(&SHA256) })
+            Ok(FetchedFile { library: self.clone(), file, bytes: 0, hash: Sha256::new() })
         })
     }
 
@@ -104,7 +104,7 @@ impl FetchedFile {
     /// The SHA-256 of the content, in hexadecimal.
     #[must_use]
     pub fn sha256(&self) -> String {
-        HEXLOWER.encode(self.hash.clone().finish().as_ref())
+        HEXLOWER.encode(&self.hash.clone().finalize())
     }
 
     /// A handle to read the content. Its position is undefined.

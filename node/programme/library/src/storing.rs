@@ -7,7 +7,7 @@ use autoradio_machine::{
     library::{AudioId, LibraryWrite, TrackId},
 };
 use data_encoding::HEXLOWER;
-use ring::digest::{self, SHA256};
+use sha2::{Digest, Sha256};
 
 use crate::{
     LibraryError, Shared, UNDO_MS, Upload,
@@ -21,13 +21,13 @@ const FILE_BYTES: u64 = FILE_BLOCKS as u64 * BLOCK_BYTES as u64;
 impl Shared {
     /// The SHA-256 of a file, in hexadecimal.
     pub(crate) async fn hash(&self, file: &Arc<File>, bytes: u64) -> Result<String, LibraryError> {
-        let mut hash = digest::Context::new(&SHA256);
+        let mut hash = Sha256::new();
         for offset in (0..bytes).step_by(FILE_BYTES as usize) {
             let file = file.clone();
-            let update = move |_: &_| read_part(&file, offset, bytes).map(|data| hash.update(&data)).map(|()| hash);
+            let update = move |_: &_| read_part(&file, offset, bytes).map(|data| hash.update(data)).map(|()| hash);
             hash = self.files.on_disk(update).await?;
         }
-        Ok(HEXLOWER.encode(hash.finish().as_ref()))
+        Ok(HEXLOWER.encode(&hash.finalize()))
     }
 
     /// An id for a further file or cover of a track. It is unused even if this node's clock has gone back.

@@ -15,7 +15,7 @@ use futures_util::{
     FutureExt,
     future::{self, BoxFuture},
 };
-use ring::digest::SHA256;
+use sha2::{Digest, Sha256};
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -93,11 +93,11 @@ impl Upload {
     /// The name of the partial file. It includes the path, so that two copies of a file can be uploaded at once.
     fn name(&self) -> String {
         let identity = format!("{}\0{}\0{}", self.bytes, self.path, self.key);
-        HEXLOWER.encode(scoped_hash(self.mount.as_ref(), identity.as_bytes()).as_ref())
+        HEXLOWER.encode(&scoped_hash(self.mount.as_ref(), identity.as_bytes()))
     }
 
     fn stated_hash(&self) -> Option<&str> {
-        let is_hash = HEXLOWER.decode(self.key.as_bytes()).is_ok_and(|hash| hash.len() == SHA256.output_len());
+        let is_hash = HEXLOWER.decode(self.key.as_bytes()).is_ok_and(|hash| hash.len() == Sha256::output_size());
         is_hash.then_some(&self.key)
     }
 

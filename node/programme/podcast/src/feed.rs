@@ -10,9 +10,11 @@ use autoradio_placement::mounts::{
     stream_info,
     visibility::{is_hidden, is_protected},
 };
+use data_encoding::HEXLOWER;
 use jiff::{Timestamp, fmt::rfc2822::DateTimePrinter};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 use serde_json::json;
+use sha1::Sha1;
+use sha2::{Digest, Sha256};
 
 use crate::address::{audio_path, chapters_path, episode_cover_path, feed_path, versioned_cover_path};
 
@@ -191,16 +193,12 @@ fn rfc2822(time_ms: u64) -> Option<String> {
     DateTimePrinter::new().timestamp_to_rfc9110_string(&time).ok()
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// A UUID of version 5 (RFC 9562).
 pub(crate) fn guid(name: &str) -> String {
     let input = [&GUID_NAMESPACE.to_be_bytes(), name.as_bytes()].concat();
-    let mut id = digest(&SHA1_FOR_LEGACY_USE_ONLY, &input).as_ref().to_vec();
+    let mut id = Sha1::digest(input).to_vec();
     (id[6], id[8]) = (id[6] & 0x0f | 0x50, id[8] & 0x3f | 0x80);
-    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex(&id[part])).join("-")
+    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| HEXLOWER.encode(&id[part])).join("-")
 }
 
 /// An episode's chapters in the JSON format of Podcasting 2.0.
@@ -214,5 +212,5 @@ pub fn chapters(episode: &Episode) -> String {
 /// A hash of a document, for its `ETag`.
 #[must_use]
 pub fn version_of(document: &str) -> String {
-    hex(&digest(&SHA256, document.as_bytes()).as_ref()[..16])
+    HEXLOWER.encode(&Sha256::digest(document.as_bytes())[..16])
 }

@@ -12,6 +12,7 @@ use std::{
 
 use autoradio_placement::settings::ArchiveSettings;
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use hyper::Method;
 use md5::{Digest, Md5};
 use object_store::{
@@ -83,7 +84,7 @@ fn transfer_timeout(bytes: u64) -> Duration {
 async fn md5(data: Bytes) -> Result<String, ArchiveError> {
     let digest = spawn_blocking(move || Md5::digest(data)).await;
     let digest = digest.map_err(|error| ArchiveError::Failed(error.to_string()))?;
-    Ok(digest.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(HEXLOWER.encode(&digest))
 }
 
 impl Archive {

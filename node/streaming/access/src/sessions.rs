@@ -22,7 +22,7 @@ use autoradio_stream::logs::Grant;
 use bytes::Bytes;
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use prost::Message;
-use ring::digest::{self, SHA256};
+use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 
 use crate::{
@@ -260,9 +260,9 @@ impl Access {
 /// HLS stream share a session. It also includes the account's password hash, so that a new password starts a new
 /// session.
 fn session_key(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>) -> SessionKey {
-    let (mut hash, login) = (digest::Context::new(&SHA256), applicant.login(keys).unwrap_or_default());
+    let (mut hash, login) = (Sha256::new(), applicant.login(keys).unwrap_or_default());
     let mut add = |text: &str| {
-        hash.update(&(text.len() as u64).to_be_bytes());
+        hash.update((text.len() as u64).to_be_bytes());
         hash.update(text.as_bytes());
     };
     let playback = applicant.head.header("x-playback-session-id").unwrap_or_default();
@@ -279,7 +279,7 @@ fn session_key(applicant: &Applicant<'_>, rules: &Rules<'_>, keys: Option<&Keys>
         add(name);
         add(value);
     }
-    SessionKey::from_be_bytes(*hash.finish().as_ref().first_chunk().expect("SHA-256 yields 32 bytes"))
+    SessionKey::from_be_bytes(*hash.finalize().first_chunk().expect("SHA-256 yields 32 bytes"))
 }
 
 fn key_of(session: &SharedSession) -> Option<SessionKey> {

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use base64::{Engine, prelude::BASE64_STANDARD};
+use data_encoding::BASE64;
 
 use crate::{Credentials, Host};
 
@@ -45,7 +45,7 @@ fn connect(host: Host, head: &str) -> io::Result<BufReader<TcpStream>> {
 }
 
 fn source_head(Credentials { mount, username, password }: &Credentials) -> String {
-    let login = BASE64_STANDARD.encode(format!("{username}:{password}"));
+    let login = BASE64.encode(format!("{username}:{password}").as_bytes());
     format!("PUT {mount} HTTP/1.0\r\nAuthorization: Basic {login}\r\nContent-Type: audio/mpeg\r\n\r\n")
 }
 

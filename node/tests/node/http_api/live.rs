@@ -1,6 +1,6 @@
 //! Sources, listeners, events and recordings of a mount that is on air.
 
-use base64::Engine;
+use data_encoding::BASE64;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ async fn connect(api: &Client, head: &str, body: &[u8]) -> TcpStream {
 /// Creates `/dj/live`, and sends five seconds of audio to it.
 async fn start_source(api: &Client, settings: Value) -> TcpStream {
     let created = api.send("POST mounts", json!({ "name": "/dj/live", "settings": settings })).await.expect(201);
-    let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{}", text(&created["password"])));
+    let login = BASE64.encode(format!("source:{}", text(&created["password"])).as_bytes());
     connect(api, &format!("SOURCE /dj/live HTTP/1.0\r\nAuthorization: Basic {login}"), &mp3(200)).await
 }
 

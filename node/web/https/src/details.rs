@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use autoradio_cluster::tls::CertificateBundle;
 use autoradio_placement::status::https::Lifetime;
+use data_encoding::HEXUPPER;
 use instant_acme::CertificateIdentifier;
 use rustls::pki_types::Der;
 use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificate};
@@ -45,7 +46,7 @@ impl CertificateDetails {
         Some(Self {
             names,
             issuer: leaf.issuer().to_string(),
-            serial: leaf.serial.to_bytes_be().iter().map(|byte| format!("{byte:02X}")).collect(),
+            serial: HEXUPPER.encode(&leaf.serial.to_bytes_be()),
             lifetime: lifetime(bundle),
             renewal_id: authority_key
                 .map(|key| CertificateIdentifier::new(Der::from_slice(key), Der::from_slice(raw_serial)).into_owned()),

@@ -9,8 +9,8 @@ use autoradio_cluster::{
     trust::{SealingKey, TlsMode},
 };
 use autoradio_machine::{Command, DeleteRequest, KeyValue, PutRequest, RangeRequest};
-use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use data_encoding::BASE64;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::error::Error;
@@ -51,11 +51,11 @@ impl<'a> Secrets<'a> {
     /// Reads and decrypts a stored value. Returns `None` if the value is missing or was encrypted by another cluster,
     /// as happens after a restore.
     pub(crate) fn get<T: DeserializeOwned>(&self, name: &'static str) -> Option<T> {
-        serde_json::from_slice(&self.key.open(name, &STANDARD.decode(get(self.raft, name)?).ok()?)?).ok()
+        serde_json::from_slice(&self.key.open(name, &BASE64.decode(&get(self.raft, name)?).ok()?)?).ok()
     }
 
     pub(crate) async fn put(&self, name: &'static str, value: &impl Serialize) -> Result<(), Error> {
-        put(self.raft, name, STANDARD.encode(self.key.seal(name, serde_json::to_vec(value)?)?)).await
+        put(self.raft, name, BASE64.encode(&self.key.seal(name, serde_json::to_vec(value)?)?)).await
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{cmp::Ordering, collections::BTreeSet, fmt, str::FromStr, sync::Arc};
 
 use autoradio_text::{InvalidValue, invalid, unicode};
+use data_encoding::HEXLOWER_PERMISSIVE;
 use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -22,8 +23,7 @@ impl TrackId {
     /// release 1.0.0, a track always had this id.
     #[must_use]
     pub fn of_file(mount: &str, sha256: &str) -> Self {
-        let byte = |at| u8::from_str_radix(sha256.get(at..at + 2)?, 16).ok();
-        let hash = Vec::from_iter((0..sha256.len()).step_by(2).filter_map(byte));
+        let hash = HEXLOWER_PERMISSIVE.decode(sha256.as_bytes()).unwrap_or_default();
         let scoped = Sha256::digest([mount.as_bytes(), b"\0", &hash].concat());
         Self(scoped.iter().take(8).fold(0, |id, byte| (id << 8) | u64::from(*byte)))
     }

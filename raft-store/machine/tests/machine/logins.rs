@@ -4,6 +4,7 @@ mod djs;
 mod grants;
 
 use autoradio_machine::{login::*, *};
+use data_encoding::HEXLOWER;
 
 use crate::{Run, bytes, cluster, delete, member, put, txn};
 
@@ -284,7 +285,7 @@ fn every_version_stores_and_audits_logins_the_same() {
         as_root(Command::Auth(AuthCommand::UserDelete { name: "anna".into() })),
         as_root(remove("token")),
     ] {
-        lines.push(command.encode().iter().map(|byte| format!("{byte:02x}")).collect());
+        lines.push(HEXLOWER.encode(&command.encode()));
         for Event { kind, kv, .. } in run.apply(command).events {
             lines.push(format!("  {kind:?} {} {}", kv.key.escape_ascii(), String::from_utf8_lossy(&kv.value)));
         }

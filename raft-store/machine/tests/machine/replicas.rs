@@ -4,14 +4,11 @@
 //! `feature_level.rs`), and append new samples for it. Never change the existing samples.
 
 use autoradio_machine::*;
+use data_encoding::HEXLOWER;
 
 use crate::{Run, bytes, compare, delete, get, member, put, txn};
 
 const MOUNT: &str = r#"{"username":"source","password_hash":"$argon2id$v=19$x","later":{"b":1,"a":2}}"#;
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 /// The name of a command's kind. The match is exhaustive, as a reminder to add a sample to `samples` for each new
 /// command.
@@ -126,7 +123,7 @@ fn samples() -> Vec<Command> {
 fn every_version_encodes_and_applies_the_same() {
     let (mut run, mut lines, samples) = (Run::default(), Vec::new(), samples());
     for command in &samples {
-        lines.push(format!("{} {}", kind(command), hex(&command.encode())));
+        lines.push(format!("{} {}", kind(command), HEXLOWER.encode(&command.encode())));
         let applied = run.apply(command.clone());
         let result = match applied.result {
             Ok(response) => format!("{response:?}"),
@@ -138,7 +135,7 @@ fn every_version_encodes_and_applies_the_same() {
     let all = read("autoradio/", "autoradio0").into_iter().chain(read("\0", "\0"));
     lines.extend(all.map(|kv| format!("{} = {}", kv.key.escape_ascii(), kv.value.escape_ascii())));
     lines.push(format!("hash {:08x}", run.machine.hash(0).unwrap()));
-    lines.push(format!("snapshot {}", hex(&run.machine.to_snapshot())));
+    lines.push(format!("snapshot {}", HEXLOWER.encode(&run.machine.to_snapshot())));
     insta::assert_snapshot!(lines.join("\n"));
 }
 
@@ -158,7 +155,7 @@ fn every_version_writes_accounts_and_bans_the_same() {
         Command::Put(put(LINK_KEY, "0123456789abcdef0123456789abcdef")),
         Command::Delete(delete("autoradio/mounts/live.ogg", "")),
     ] {
-        lines.push(format!("{} {}", kind(&command), hex(&command.encode())));
+        lines.push(format!("{} {}", kind(&command), HEXLOWER.encode(&command.encode())));
         let applied = run.apply(user(command, 1_000));
         lines.extend(applied.events.iter().map(|event| format!("  {:?} {}", event.kind, event.kv.key.escape_ascii())));
     }

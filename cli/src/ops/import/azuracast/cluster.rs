@@ -8,6 +8,7 @@ use autoradio_proto::admin::{
     ListFilesRequest, ListHooksRequest, ListPlaylistsRequest, ListSettingsRequest, ListUsersRequest, PlaylistInfo,
     SettingInfo, alerts_client::AlertsClient, aliases_client::AliasesClient, people_client::PeopleClient,
 };
+use data_encoding::HEXLOWER;
 use serde_json::json;
 
 use super::{
@@ -17,7 +18,7 @@ use super::{
 use crate::{
     command::{Admin, Connection, Session},
     error::{CliError, Effect::Reads},
-    library::{Library, hex},
+    library::Library,
     ops::Ops,
 };
 
@@ -42,7 +43,7 @@ impl Cluster {
         let call = async |mut it: Ops| it.list_dj_digests(ListDjDigestsRequest {}).await;
         for dj in session.call(COMMAND, Reads, call).await?.digests {
             let fields = cluster.items.entry(Id::of_mount(Kind::Dj, &dj.mount, dj.name)).or_default();
-            fields.insert(PASSWORD.into(), hex(&dj.sha256).into());
+            fields.insert(PASSWORD.into(), HEXLOWER.encode(&dj.sha256).into());
         }
         let call = async |mut it: Library| it.list_playlists(ListPlaylistsRequest {}).await;
         for playlist in session.call(COMMAND, Reads, call).await?.playlists {

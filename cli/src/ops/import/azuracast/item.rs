@@ -3,11 +3,12 @@
 use std::fmt;
 
 use autoradio_text::unicode;
-use ring::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 
-use crate::{error::CliError, library::hex};
+use crate::error::CliError;
 
 /// An item's settings, under their names in JSON. A missing one has its default. A wanted value of `null` is unknown,
 /// as for a file that the backup lacks, and leaves the setting as it is.
@@ -125,7 +126,7 @@ pub(super) const PASSWORD: &str = "password";
 pub(super) const CONTENT: &str = "content";
 
 pub(super) fn sha256(text: &str) -> String {
-    hex(digest(&SHA256, text.as_bytes()).as_ref())
+    HEXLOWER.encode(&Sha256::digest(text))
 }
 
 pub(super) fn is_blank(value: &Value) -> bool {

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_proto::admin::ImportRecordEntry;
 use bytes::Bytes;
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 
 use super::item::{Fields, Id, is_blank};
 
@@ -43,8 +43,8 @@ pub(super) struct Comparison {
 
 fn fingerprint(value: Option<&Value>) -> u32 {
     let Some(value) = value.filter(|value| !is_blank(value)) else { return 0 };
-    let hash = digest(&SHA256, value.to_string().as_bytes());
-    hash.as_ref().iter().take(4).fold(0, |all, byte| (all << 8) | u32::from(*byte)).max(1)
+    let hash = Sha256::digest(value.to_string());
+    hash.iter().take(4).fold(0, |all, byte| (all << 8) | u32::from(*byte)).max(1)
 }
 
 impl Entry {

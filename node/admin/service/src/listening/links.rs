@@ -11,6 +11,7 @@ use autoradio_proto::{
     admin::{CreateLinkReply, LinkSecretRequest},
     failure,
 };
+use data_encoding::HEXLOWER;
 use tonic::Status;
 
 use super::conflict;
@@ -117,7 +118,7 @@ fn generate() -> Result<LinkKey, Status> {
     let mut bytes = [0; SECRET_BYTES];
     getrandom::fill(&mut bytes)
         .map_err(|error| Status::internal(format!("cannot generate the link secret: {error}")))?;
-    LinkKey::parse(&bytes.map(|byte| format!("{byte:02x}")).concat()).map_err(Status::internal)
+    LinkKey::parse(&HEXLOWER.encode(&bytes)).map_err(Status::internal)
 }
 
 fn put(key: &LinkKey) -> PutRequest {

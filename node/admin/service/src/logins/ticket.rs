@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use autoradio_cluster::trust::SealingKey;
 use autoradio_machine::login::{SecretHash, TicketKey};
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use data_encoding::BASE64URL_NOPAD;
 use tonic::Status;
 
 use super::{
@@ -41,13 +41,13 @@ impl Ticket {
         let session = secret.hash();
         let sealed = sealing_key(key).seal(session.as_str(), content);
         let sealed = sealed.map_err(|error| Status::internal(format!("cannot create a ticket: {error}")))?;
-        Ok(format!("{PREFIX}{}_{}", session.as_str(), URL_SAFE_NO_PAD.encode(sealed)))
+        Ok(format!("{PREFIX}{}_{}", session.as_str(), BASE64URL_NOPAD.encode(&sealed)))
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (session, sealed) =
             text.strip_prefix(PREFIX).filter(|_| text.len() <= TICKET_BYTES_MAX)?.split_once('_')?;
-        Some(Self { session: SecretHash::parse(session)?, sealed: URL_SAFE_NO_PAD.decode(sealed).ok()? })
+        Some(Self { session: SecretHash::parse(session)?, sealed: BASE64URL_NOPAD.decode(sealed.as_bytes()).ok()? })
     }
 
     /// Returns the session's secret, or `None` if the ticket has expired or was not sealed under `key`.

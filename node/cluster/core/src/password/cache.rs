@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_runtime::connection_limits::NetworkPrefix;
-use ring::{digest::SHA256_OUTPUT_LEN, hmac};
+use ring::hmac;
 
 /// How long a verified password stays cached after its last use. Encoders send it with every title update and every
 /// reconnect.
@@ -17,7 +17,7 @@ const NETWORK_TTL: Duration = Duration::from_secs(24 * 3_600);
 /// Maximum number of entries in each map. The least recently used entry is evicted.
 const ENTRIES_MAX: usize = 4_096;
 
-type CacheKey = [u8; SHA256_OUTPUT_LEN];
+type CacheKey = [u8; 32];
 
 /// Recently verified passwords, and the networks that they came from.
 #[derive(Debug)]

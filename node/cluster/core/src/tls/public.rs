@@ -4,10 +4,7 @@
 use std::{path::Path, sync::Arc};
 
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
-use ring::{
-    digest::{SHA256, digest},
-    hkdf::{HKDF_SHA256, Prk, Salt},
-};
+use ring::hkdf::{HKDF_SHA256, Prk, Salt};
 use rustls::{
     CipherSuite, ServerConfig,
     client::verify_server_name,
@@ -17,6 +14,7 @@ use rustls::{
     sign::CertifiedKey,
     version::{TLS12, TLS13},
 };
+use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
 use super::{
@@ -72,7 +70,7 @@ impl CertificateBundle {
     /// The leaf certificate's SHA-256 hash in hexadecimal, which browsers show as its fingerprint.
     #[must_use]
     pub fn fingerprint(&self) -> String {
-        data_encoding::HEXLOWER.encode(digest(&SHA256, self.leaf()).as_ref())
+        data_encoding::HEXLOWER.encode(&Sha256::digest(self.leaf()))
     }
 
     /// Whether the certificate is valid for this host name or IP address.

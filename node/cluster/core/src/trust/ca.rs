@@ -7,8 +7,8 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PublicKeyData, SanType, SignatureAlgorithm, date_time_ymd,
 };
-use ring::digest::{SHA256, digest};
 use rustls_pki_types::CertificateDer;
+use sha2::{Digest, Sha256};
 
 use super::{PeerName, SealingKey, TrustError, Validity};
 
@@ -164,7 +164,7 @@ impl Authority {
 /// Fails if the certificate is malformed.
 pub(super) fn spki_hash(certificate: &CertificateDer<'_>) -> Result<[u8; 32], TrustError> {
     let spki = spki(certificate)?;
-    Ok(digest(&SHA256, &spki).as_ref().try_into().expect("a SHA-256 has 32 bytes"))
+    Ok(Sha256::digest(spki).into())
 }
 
 fn spki(certificate: &CertificateDer<'_>) -> Result<Vec<u8>, TrustError> {

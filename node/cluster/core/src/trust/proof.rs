@@ -7,10 +7,8 @@
 
 use autoradio_machine::{ClusterId, NodeId, TokenId};
 use rcgen::{KeyPair, SigningKey};
-use ring::{
-    digest::{SHA256, digest},
-    signature::{ECDSA_P256_SHA256_ASN1, ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey},
-};
+use ring::signature::{ECDSA_P256_SHA256_ASN1, ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
+use sha2::{Digest, Sha256};
 
 use super::TrustError;
 
@@ -78,8 +76,8 @@ impl KeyProof<'_> {
 }
 
 fn token_key(secret: &[u8; SECRET_BYTES]) -> Ed25519KeyPair {
-    let seed = digest(&SHA256, &message("autoradio join token 1", &[secret]));
-    Ed25519KeyPair::from_seed_unchecked(seed.as_ref()).expect("a SHA-256 is as long as a seed")
+    let seed = Sha256::digest(message("autoradio join token 1", &[secret]));
+    Ed25519KeyPair::from_seed_unchecked(&seed).expect("a SHA-256 is as long as a seed")
 }
 
 /// The token's public key, which the cluster stores.
@@ -116,7 +114,7 @@ pub fn check_key(proof: &KeyProof<'_>, signature: &[u8]) -> bool {
 /// The SHA-256 that identifies a public key.
 #[must_use]
 pub fn key_hash(public_key: &[u8]) -> [u8; 32] {
-    digest(&SHA256, public_key).as_ref().try_into().expect("a SHA-256 has 32 bytes")
+    Sha256::digest(public_key).into()
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 
 use autoradio_machine::TokenId;
 use data_encoding::{BASE32_NOPAD, Encoding};
-use ring::digest::{SHA256, digest};
 use rustls_pki_types::CertificateDer;
+use sha2::{Digest, Sha256};
 
 use super::{
     JoinClaim, TrustError, ca,
@@ -116,7 +116,7 @@ impl std::str::FromStr for JoinToken {
 }
 
 fn checksum(body: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    *digest(&SHA256, body).as_ref().first_chunk().expect("a SHA-256 is longer")
+    *Sha256::digest(body).first_chunk().expect("a SHA-256 is longer")
 }
 
 #[cfg(test)]

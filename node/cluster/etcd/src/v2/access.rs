@@ -6,11 +6,11 @@ use std::net::IpAddr;
 
 use autoradio_cluster::{caller::Requester, tls::PeerAddress};
 use autoradio_machine::Access;
+use autoradio_text::base64;
 use axum::{
     extract::Request,
     http::{StatusCode, header::AUTHORIZATION},
 };
-use base64::{Engine, prelude::BASE64_STANDARD};
 
 use super::answer::Error;
 use crate::context::Context;
@@ -53,7 +53,7 @@ impl RequestCredentials {
 }
 
 fn basic(value: &str) -> Option<(String, String)> {
-    let decoded = BASE64_STANDARD.decode(value.strip_prefix("Basic ")?.trim()).ok()?;
+    let decoded = base64::decode(value.strip_prefix("Basic ")?.trim().as_bytes())?;
     let (user, password) = std::str::from_utf8(&decoded).ok()?.split_once(':')?;
     Some((user.to_owned(), password.to_owned()))
 }

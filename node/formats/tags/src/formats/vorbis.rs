@@ -1,6 +1,6 @@
 //! Reads Vorbis comments, and the metadata blocks of FLAC.
 
-use base64::{Engine, prelude::BASE64_STANDARD};
+use autoradio_text::base64;
 
 use crate::{
     fields::{Field, ITEM_BYTES_MAX, RawTag},
@@ -59,7 +59,7 @@ pub(super) fn read_comments(source: &mut Source<'_>, start: u64) -> (RawTag, u64
         let Some(name) = text.iter().position(|byte| *byte == b'=').map(|at| &text[..at]) else { continue };
         let value = text_start + name.len() as u64 + 1;
         let Some(size) = end.checked_sub(value) else { continue };
-        let mut decoded = || BASE64_STANDARD.decode(source.picture(value, size)?).ok();
+        let mut decoded = || base64::decode(&source.picture(value, size)?);
         if name.eq_ignore_ascii_case(b"METADATA_BLOCK_PICTURE") {
             add_picture(&mut tag, &decoded().unwrap_or_default());
         } else if name.eq_ignore_ascii_case(b"COVERART") {

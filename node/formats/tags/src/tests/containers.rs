@@ -38,9 +38,9 @@ fn flac_with_a_wrong_block_size_and_legacy_text_is_read() {
 
 #[test]
 fn ogg_picture_may_span_pages_between_those_of_another_stream() {
-    use base64::{Engine, prelude::BASE64_STANDARD};
+    use data_encoding::BASE64;
     let data = padded(JPEG, 10_000);
-    let block = BASE64_STANDARD.encode([&be(3)[..], &[0; 24], &be(data.len()), &data].concat());
+    let block = BASE64.encode(&[&be(3)[..], &[0; 24], &be(data.len()), &data].concat());
     let list = comments(&[&format!("METADATA_BLOCK_PICTURE={block}"), "TITLE=One"]);
     let mut video = ogg(&[b"\x80theora"]);
     video[5] = 2;

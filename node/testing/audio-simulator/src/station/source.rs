@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddrV4, ops::Range};
 
-use base64::{Engine, prelude::BASE64_STANDARD};
+use data_encoding::BASE64;
 
 use super::{split_response, status_of, upstream::Upstream};
 use crate::{
@@ -73,7 +73,7 @@ impl Source {
             plan: plan.clone(),
             mount: mount.name.clone(),
             format: plan.other_format.unwrap_or(mount.format),
-            login: BASE64_STANDARD.encode(format!("{}:{password}", user(plan))),
+            login: BASE64.encode(format!("{}:{password}", user(plan)).as_bytes()),
             connection: None,
             upstream: plan.is_relayed.then(|| Upstream::new(SocketAddrV4::new(ip(host(plan)), 80), mount.format)),
             connect_at_ms,

@@ -9,8 +9,8 @@ use std::{
 };
 
 use autoradio_media::{Cut, FrameKind, Parser};
-use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use data_encoding::BASE64;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -75,7 +75,7 @@ fn connect(host: &str, mime: &str, mount: &str, login: &str) -> std::io::Result<
         stream,
         "PUT {mount} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Basic {}\r\nContent-Type: {mime}\r\n\
          User-Agent: raw-source\r\nExpect: 100-continue\r\n\r\n",
-        BASE64_STANDARD.encode(login)
+        BASE64.encode(login.as_bytes())
     )?;
     let (mut answer, mut byte) = (Vec::new(), [0u8; 1]);
     // Read the `100 Continue` response and then the final one.

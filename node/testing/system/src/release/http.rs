@@ -6,7 +6,7 @@ use std::{
     net::TcpStream,
 };
 
-use base64::Engine;
+use data_encoding::BASE64;
 
 use crate::TIMEOUT;
 
@@ -52,7 +52,7 @@ pub(super) fn request(address: &str, line: &str, headers: &[&str], body: &str) -
 }
 
 pub(super) fn basic_auth(user: &str, password: &str) -> String {
-    format!("Authorization: Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
+    format!("Authorization: Basic {}", BASE64.encode(format!("{user}:{password}").as_bytes()))
 }
 
 /// Connects as a source. Returns `None` if the node refuses it.

@@ -1,9 +1,9 @@
 //! The cluster's ACME settings.
 
 use autoradio_placement::settings::KeyPair;
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use data_encoding::BASE64URL_NOPAD;
 use instant_acme::ExternalAccountKey;
-use ring::digest::{SHA256, digest};
+use sha2::{Digest, Sha256};
 
 use crate::{context::Context, error::Error};
 
@@ -54,11 +54,11 @@ impl AcmeConfig {
 /// Decodes an HMAC key. RFC 8555 recommends base64url, but some CAs add padding or use the standard alphabet.
 fn decode_key(text: &str) -> Option<Vec<u8>> {
     let text = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
-    URL_SAFE_NO_PAD.decode(text).ok().filter(|key| !key.is_empty())
+    BASE64URL_NOPAD.decode(text.as_bytes()).ok().filter(|key| !key.is_empty())
 }
 
 fn hash(first: &str, second: &str) -> String {
-    URL_SAFE_NO_PAD.encode(digest(&SHA256, format!("{first}\n{second}").as_bytes()))
+    BASE64URL_NOPAD.encode(&Sha256::digest(format!("{first}\n{second}")))
 }
 
 #[cfg(test)]

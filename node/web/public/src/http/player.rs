@@ -7,7 +7,7 @@ use axum::{
     http::header,
     response::{Html, IntoResponse, Response},
 };
-use base64::Engine;
+use data_encoding::BASE64;
 use sha2::{Digest, Sha256};
 
 use super::Site;
@@ -43,7 +43,7 @@ static FRAME_POLICY: LazyLock<String> = LazyLock::new(|| {
 fn hash_of(page: &str, element: &str) -> String {
     let (open, close) = (format!("<{element}>"), format!("</{element}>"));
     let text = page.split_once(&open).and_then(|(_, rest)| rest.split_once(&close)).map_or("", |(text, _)| text);
-    format!("'sha256-{}'", base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text)))
+    format!("'sha256-{}'", BASE64.encode(&Sha256::digest(text)))
 }
 
 /// The iframe page, for the requested mount or else the main mount. The player gets no attributes if that mount is not

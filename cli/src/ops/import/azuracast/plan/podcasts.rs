@@ -6,16 +6,14 @@ use autoradio_machine::{
     show::{Publishing, Show},
 };
 use autoradio_proto::admin::{EpisodeEdit, ShowSettings};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use data_encoding::HEXLOWER;
 use serde_json::Value;
+use sha1::{Digest, Sha1};
 
 use super::{Planner, people::SHOW_NAME_BYTES_MAX, text};
-use crate::{
-    library::hex,
-    ops::import::azuracast::{
-        item::{Fields, Id, Item, Kind, fields_of},
-        notes::Notes,
-    },
+use crate::ops::import::azuracast::{
+    item::{Fields, Id, Item, Kind, fields_of},
+    notes::Notes,
 };
 
 /// The namespace of `podcast:guid`, from the Podcast Index's specification.
@@ -34,11 +32,11 @@ pub(in super::super) fn of_station<'a>(
 
 /// A UUID of version 5.
 fn guid(name: &str) -> String {
-    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &[&GUID_NAMESPACE.to_be_bytes(), name.as_bytes()].concat());
-    let mut bytes = hash.as_ref()[..16].to_vec();
+    let hash = Sha1::digest([&GUID_NAMESPACE.to_be_bytes(), name.as_bytes()].concat());
+    let mut bytes = hash[..16].to_vec();
     bytes[6] = (bytes[6] & 0x0f) | 0x50;
     bytes[8] = (bytes[8] & 0x3f) | 0x80;
-    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex(&bytes[part])).join("-")
+    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| HEXLOWER.encode(&bytes[part])).join("-")
 }
 
 impl Planner<'_> {

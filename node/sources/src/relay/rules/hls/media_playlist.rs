@@ -2,8 +2,8 @@
 
 use std::{collections::VecDeque, ops::Range, time::Duration};
 
+use autoradio_text::base64;
 use autoradio_text::{Title, redact};
-use base64::{Engine, engine::general_purpose::STANDARD};
 use url::Url;
 
 use super::{
@@ -211,7 +211,7 @@ impl<'a> Keys<'a> {
         }
         let uri = attribute(attributes, "URI").filter(|uri| !uri.is_empty());
         let key = uri.and_then(|uri| match uri.strip_prefix("data:") {
-            Some(data) => STANDARD.decode(data.split_once(";base64,")?.1).ok().map(KeySource::Inline),
+            Some(data) => base64::decode(data.split_once(";base64,")?.1.as_bytes()).map(KeySource::Inline),
             None => join(base, uri).map(KeySource::Url),
         });
         let key = key.ok_or(SegmentError::Protected("a key that is not available over HTTP"))?;

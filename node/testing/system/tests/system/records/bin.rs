@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_system::{Cluster, Credentials, Host, TIMEOUT};
-use base64::prelude::{BASE64_STANDARD, Engine};
+use data_encoding::BASE64;
 
 use super::{
     music::{add_track, audio_files, fail, items, json, run, texts, tracks},
@@ -17,7 +17,7 @@ use crate::playlists::make_track;
 fn is_accepted(login: &Credentials) -> bool {
     let Credentials { mount, username, password } = login;
     let (mut socket, mut status) = (TcpStream::connect((Host::Node(1).ip(), 80)).expect("the node listens"), [0; 12]);
-    let login = BASE64_STANDARD.encode(format!("{username}:{password}"));
+    let login = BASE64.encode(format!("{username}:{password}").as_bytes());
     write!(socket, "PUT {mount} HTTP/1.0\r\nAuthorization: Basic {login}\r\nContent-Type: audio/mpeg\r\n\r\n")
         .expect("a request");
     socket.set_read_timeout(Some(TIMEOUT)).and_then(|()| socket.read_exact(&mut status)).expect("a response");
