@@ -265,14 +265,13 @@ fn encodings_give_the_same_result_or_an_error_with_the_line() {
     let body = "\n<!DOCTYPE icecast [<!ENTITY a 'Рок'><!ENTITY b '&a; FM'>]>\
         <icecast><mount><mount-name>/a</mount-name><genre>&b;</genre></mount></icecast>";
     let file = |declared: &str| format!("<?xml version='1.0' encoding='{declared}'?>{body}");
-    let utf_16 = |text: String| text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let utf_16 = |text: String| text.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>();
     let cyrillic = |text: &str| encoding_rs::WINDOWS_1251.encode(text).0.into_owned();
     for bytes in [
         file("UTF-8").into_bytes(),
         file("windows-1251").into_bytes(),
         format!("\u{feff}{}", file("UTF-8")).into_bytes(),
         utf_16(format!("\u{feff}{}", file("UTF-16"))),
-        utf_16(file("UTF-16")),
         cyrillic(&file("windows-1251")),
         [b"<!-- gepr\xfcft -->", body.as_bytes()].concat(),
     ] {
@@ -281,6 +280,7 @@ fn encodings_give_the_same_result_or_an_error_with_the_line() {
     for bytes in [cyrillic(body), cyrillic(&file("UTF-8")), b"<a>\n<![CDATA[<!-- \xfc -->]]></a>".to_vec()] {
         assert!(read(&bytes).unwrap_err().starts_with("line 2: the text is not valid UTF-8"));
     }
+    assert!(read(&utf_16(file("UTF-16"))).unwrap_err().contains("UTF-16 without a byte order mark"));
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! Decodes text files in the encodings and line endings that editors produce. Every file that users write goes through
-//! [`TextFile`].
+//! Decodes text files, and unifies their line endings. Every file that users write goes through [`TextFile`].
 //!
 //! Decoding never fails, because an invalid byte in a comment must not make a file unusable. A parser calls
 //! [`Line::check`] or [`TextFile::check`] on the parts that it uses, and gets a [`LineError`] for an invalid byte there.
@@ -12,13 +11,11 @@ pub mod toml;
 
 use std::{fmt, ops::Range};
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Encoding, UTF_8};
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Ctrl-Z, which `copy` on Windows appends to a text file.
 const END_OF_FILE_MARK: char = '\u{1a}';
-/// How many leading bytes are examined to detect UTF-16 without a byte order mark.
-const SAMPLE_BYTES: usize = 256;
 
 /// A mistake in a file. It is displayed as `line 2: REASON`; the caller adds the file's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,29 +51,20 @@ impl fmt::Debug for TextFile {
 }
 
 impl TextFile {
-    /// Decodes UTF-8 or UTF-16, with or without a byte order mark.
+    /// Decodes UTF-8, or the encoding that a byte order mark names.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Self {
-        // Restore the last byte of a UTF-16LE line ending. That byte is missing if the caller read a pipe only up to
-        // the first LF byte.
-        if bytes.len() % 2 == 1 && bytes.ends_with(b"\0\n") {
-            let completed = [bytes, b"\0"].concat();
-            if unicode_encoding(&completed) == Some(UTF_16LE) {
-                return Self::decode_as(&completed, UTF_16LE);
-            }
-        }
-        Self::decode_as(bytes, unicode_encoding(bytes).unwrap_or(UTF_8))
+        Self::decode_as(bytes, UTF_8)
     }
 
     /// Decodes a file whose first line declares the encoding `label`, as in XML. The declaration is ignored if the file
-    /// has a byte order mark, is UTF-16 or is valid UTF-8, because editors convert files without updating their
-    /// declarations.
+    /// has a byte order mark or is valid UTF-8, because editors convert files without updating their declarations.
     ///
     /// # Errors
     /// The declared encoding is needed, but `label` names no known encoding.
     pub fn decode_declared(bytes: &[u8], label: &str) -> Result<Self, LineError> {
         let unicode = Self::decode(bytes);
-        if !unicode.is_damaged || unicode_encoding(bytes).is_some() {
+        if !unicode.is_damaged {
             return Ok(unicode);
         }
         let declared = Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| LineError {
@@ -89,7 +77,7 @@ impl TextFile {
     }
 
     fn decode_as(bytes: &[u8], encoding: &'static Encoding) -> Self {
-        let (decoded, is_damaged) = encoding.decode_without_bom_handling(bytes);
+        let (decoded, encoding, is_damaged) = encoding.decode(bytes);
         Self { text: normalize(decoded.trim_end_matches(END_OF_FILE_MARK)), encoding, is_damaged }
     }
 
@@ -135,7 +123,8 @@ impl TextFile {
     fn first_invalid(&self, part: &str) -> Option<(usize, String)> {
         let at = part.find(|c: char| c == '\0' || (self.is_damaged && c == char::REPLACEMENT_CHARACTER))?;
         let reason = if part[at..].starts_with('\0') {
-            "the line has a NUL byte, so the file is binary or mixes encodings; save it as UTF-8".to_owned()
+            "the line has a NUL byte, as in binary data or UTF-16 without a byte order mark; save the file as UTF-8"
+                .to_owned()
         } else {
             format!("the text is not valid {}; save the file as UTF-8", self.encoding.name())
         };
@@ -148,7 +137,7 @@ impl TextFile {
 pub struct Line<'a> {
     /// The line number, from 1.
     pub number: usize,
-    /// The line's text. Invalid bytes appear as U+FFFD.
+    /// Invalid bytes appear as U+FFFD.
     pub text: &'a str,
     file: &'a TextFile,
 }
@@ -162,7 +151,6 @@ impl Line<'_> {
         self.file.first_invalid(part).map_or(Ok(part), |(_, reason)| Err(self.error(reason)))
     }
 
-    /// Creates an error for this line.
     #[must_use]
     pub fn error(&self, reason: impl Into<String>) -> LineError {
         LineError { line: self.number, reason: reason.into() }
@@ -185,19 +173,6 @@ pub fn is_blank(c: char) -> bool {
 #[must_use]
 pub fn trim(text: &str) -> &str {
     text.trim_matches(is_blank)
-}
-
-/// Detects a Unicode encoding from a byte order mark, or from the zero bytes that are typical of UTF-16.
-fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
-    if let Some((encoding, _)) = Encoding::for_bom(bytes) {
-        return Some(encoding);
-    }
-    // Detect UTF-16 by counting ASCII characters, each of which has one zero byte. Assume that at least a quarter of
-    // the characters are ASCII.
-    let units = || bytes[..bytes.len().min(SAMPLE_BYTES)].as_chunks::<2>().0.iter();
-    let ascii = |zero_at: usize| units().filter(|unit| unit[zero_at] == 0 && unit[1 - zero_at] != 0).count();
-    let (encoding, count) = if ascii(1) >= ascii(0) { (UTF_16LE, ascii(1)) } else { (UTF_16BE, ascii(0)) };
-    (count > 1 && count * 4 >= units().count() && bytes.len().is_multiple_of(2)).then_some(encoding)
 }
 
 /// Unifies line endings. Removes byte order marks from the start of every line, because `cat` leaves them there.
@@ -228,7 +203,8 @@ mod tests {
         for ending in ["\n", "\r\n", "\r", "\r\r\n"] {
             for mark in ["", "\u{feff}", "\u{feff}\u{feff}"] {
                 let file = format!("{mark}a=Größe{ending}{ending}{mark}b=Волна{ending}\u{1a}");
-                let utf_16 = |bytes: fn(u16) -> [u8; 2]| file.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+                let marked = format!("\u{feff}{file}");
+                let utf_16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
                 for bytes in [file.clone().into_bytes(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
                     assert_eq!(text(&bytes).unwrap(), "a=Größe\n\nb=Волна\n", "{bytes:?}");
                 }
@@ -237,9 +213,11 @@ mod tests {
     }
 
     #[test]
-    fn first_line_of_a_pipe_in_utf_16_is_decoded() {
-        assert_eq!(text(b"\xff\xfen\0o\0\r\0\n").unwrap(), "no\n");
-        assert_eq!(text(b"y\0\n").unwrap(), "y\n");
+    fn utf_16_without_a_byte_order_mark_is_an_error_that_names_the_fix() {
+        for bytes in [b"a\0=\0b\0\n\0", b"\0a\0=\0b\0\n"] {
+            let error = text(bytes).unwrap_err();
+            assert!(error.ends_with("UTF-16 without a byte order mark; save the file as UTF-8"), "{error}");
+        }
     }
 
     #[test]

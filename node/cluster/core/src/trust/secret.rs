@@ -12,7 +12,7 @@ use std::{
 };
 
 use autoradio_runtime::input;
-use autoradio_text::file::TextFile;
+use autoradio_text::file::{LineError, TextFile};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use super::{JoinToken, TokenError, token::PREFIX};
@@ -29,22 +29,15 @@ const PIPE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why no join token could be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// Reading the input failed.
     #[error("the join token could not be read from {from}: {source}")]
-    Read {
-        /// The name of the input.
-        from: String,
-        /// The IO error.
-        source: io::Error,
-    },
-    /// The input is not a valid token.
+    Read { from: String, source: io::Error },
+    #[error("{from}: {source}")]
+    Encoding { from: String, source: LineError },
     #[error("{from}: line {line}: {source}")]
     Token {
-        /// The name of the input.
         from: String,
         /// The line that should hold the token.
         line: usize,
-        /// The reason why the token is invalid.
         source: TokenError,
     },
     /// No token was given, and there is no terminal to prompt on.
@@ -86,6 +79,11 @@ fn find_token(bytes: &[u8], from: &str) -> Result<JoinToken, SecretError> {
         let mut words = line.text.split(|c: char| !c.is_ascii_alphanumeric());
         Some((line.number, words.find(|word| word.to_ascii_lowercase().starts_with(PREFIX))?))
     });
+    if found.is_none()
+        && let Some(source) = file.entries().find_map(|line| line.check(line.text).err())
+    {
+        return Err(SecretError::Encoding { from: from.into(), source });
+    }
     let (line, word) = found.unwrap_or_else(|| (file.entries().next().map_or(1, |line| line.number), ""));
     word.parse().map_err(|source| SecretError::Token { from: from.into(), line, source })
 }
@@ -99,7 +97,8 @@ fn read_pipe() -> Option<Vec<u8>> {
     thread::spawn(move || {
         let (mut pipe, mut bytes) = (io::stdin().lock().take(TOKEN_BYTES_MAX), Vec::new());
         while pipe.read_until(b'\n', &mut bytes).is_ok_and(|length| length > 0) {
-            if TextFile::decode(&bytes).entries().next().is_some() {
+            // In UTF-16, the read can end inside a line ending, whose first half then appears as a line.
+            if TextFile::decode(&bytes).entries().any(|line| line.text.contains(char::is_alphanumeric)) {
                 // Ignore a failed send, because the receiver is dropped after the timeout.
                 let _late = sender.send(bytes);
                 return;
@@ -160,6 +159,8 @@ mod tests {
         }
         let error = find_token(b"# host2\nhello", "f").unwrap_err().to_string();
         assert!(error.starts_with("f: line 2: this is not a join token"), "{error}");
+        let unmarked = Vec::from_iter(word.encode_utf16().flat_map(u16::to_le_bytes));
+        assert!(find_token(&unmarked, "f").unwrap_err().to_string().ends_with("save the file as UTF-8"));
     }
 
     #[test]

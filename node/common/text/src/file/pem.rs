@@ -37,6 +37,9 @@ pub fn mistake(bytes: &[u8]) -> Option<LineError> {
         return Some(LineError { line: 1, reason });
     }
     let file = TextFile::decode(bytes);
+    if let Some(line) = file.lines().find(|line| line.text.contains('\0')) {
+        return line.check(line.text).err();
+    }
     let mut unended = None;
     for line in file.lines() {
         for part in parts(line.text) {
@@ -132,6 +135,7 @@ mod tests {
             (format!("{cut}{ONE}").into_bytes(), 1, "no END line"),
             (ONE.replace("AAAA", "AA…").into_bytes(), 2, "Base64"),
             (vec![0x30, 0x82, 1, 2], 1, "DER"),
+            (ONE.encode_utf16().flat_map(u16::to_le_bytes).collect(), 1, "save the file as UTF-8"),
         ] {
             let error = mistake(&bytes).unwrap();
             assert!(error.line == line && error.reason.contains(reason), "{error}");

@@ -1,6 +1,7 @@
 //! Finds the newest episode of an RSS or Atom feed. It tolerates the mistakes that podcast apps tolerate.
 
 use autoradio_text::redact;
+use encoding_rs::UTF_8;
 use jiff::{Timestamp, civil::DateTime, fmt::rfc2822::DateTimeParser, tz::TimeZone};
 use quick_xml::{
     Reader,
@@ -69,16 +70,9 @@ pub(crate) struct Newest {
     pub(crate) has_future_episode: bool,
 }
 
+/// Dates and URLs are ASCII, so a legacy charset can be read as UTF-8.
 fn decode(body: &[u8]) -> String {
-    let utf_16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&Vec::from_iter(rest.as_chunks().0.iter().copied().map(unit)))
-    };
-    match body {
-        [0xff, 0xfe, rest @ ..] => utf_16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf_16(rest, u16::from_be_bytes),
-        // Dates and URLs are ASCII in every other charset.
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
-    }
+    UTF_8.decode(body).0.into_owned()
 }
 
 /// Whether a body that begins like this is XML or HTML.
