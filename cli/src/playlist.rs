@@ -1,7 +1,6 @@
 //! The `playlist` commands.
 
 mod content;
-mod list_file;
 
 use autoradio_machine::{MountName, library::PlaylistName};
 use autoradio_proto::admin::{

@@ -1,13 +1,18 @@
 //! Turns the folders, tracks and files on the command line into a playlist's content.
 
-use std::path::{self, Path, PathBuf};
+use std::{
+    ffi::OsString,
+    os::unix::ffi::OsStringExt,
+    path::{self, Path, PathBuf},
+};
 
+use autoradio_icy::playlist::{self, Location};
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{ListTracksRequest, PlaylistContent};
 use clap::Args;
+use percent_encoding::percent_decode_str;
 use tonic::{Code, Status};
 
-use super::list_file::{self, Entry};
 use crate::{
     command::Session,
     error::{CliError, Effect},
@@ -15,9 +20,6 @@ use crate::{
     library::{Library, library_path, parse_folder},
     redact,
 };
-
-/// Maximum size of an M3U or PLS file. It is enough for 10,000 tracks with their titles, in UTF-16.
-const LIST_BYTES_MAX: u64 = 8 << 20;
 
 #[derive(Debug, Args)]
 pub(super) struct ContentArgs {
@@ -47,7 +49,7 @@ impl Session {
     ) -> Result<Option<PlaylistContent>, CliError> {
         let mut content = PlaylistContent::default();
         for source in &args.sources {
-            if list_file::has_extension(source.as_ref()) && Path::new(source).is_file() {
+            if has_list_extension(source.as_ref()) && Path::new(source).is_file() {
                 add_list(&mut content, source.as_ref(), warnings)?;
             } else if let Some(folder) = self.find_folder(what, source).await? {
                 content.folders.push(folder);
@@ -98,24 +100,39 @@ impl Session {
     }
 }
 
+fn has_list_extension(file: &Path) -> bool {
+    file.extension().is_some_and(|it| ["m3u", "m3u8", "pls"].iter().any(|known| it.eq_ignore_ascii_case(known)))
+}
+
+fn percent_decoded(path: &str) -> PathBuf {
+    OsString::from_vec(percent_decode_str(path).collect()).into()
+}
+
 fn add_list(content: &mut PlaylistContent, file: &Path, warnings: &mut Vec<String>) -> Result<(), CliError> {
     let invalid = |reason: String| CliError::Usage(format!("{}: {reason}", file.display()));
-    let entries = list_file::parse(&input::read(file, LIST_BYTES_MAX)?).map_err(|error| invalid(error.to_string()))?;
-    if entries.iter().all(|entry| matches!(entry, Entry::Stream(_))) {
-        return Err(invalid("it lists no files; to play a stream, use radioctl edit-mount MOUNT --relay URL".into()));
-    }
+    let bytes = input::read(file, playlist::FILE_BYTES_MAX as u64)?;
+    let entries = playlist::read(&bytes, &|_| false).map_err(|error| invalid(error.to_string()))?;
+    let tracks_before = content.tracks.len();
+    // The list's own folder tells an album's `01.mp3` from that of another album.
+    let beside = |path: &Path| path::absolute(file.with_file_name(path)).ok().filter(|it| it.is_file());
     for entry in entries {
-        match entry {
-            Entry::Stream(url) => {
-                warnings.push(format!("{} is left out: a playlist cannot play streams", redact::urls_in(&url)));
+        let path = match Location::parse(&entry.replace('\\', "/")) {
+            Location::Stream => {
+                warnings.push(format!("{} is left out: a playlist cannot play streams", redact::urls_in(&entry)));
+                continue;
             }
-            Entry::File(path) => {
-                // The list's own folder tells an album's `01.mp3` from that of another album.
-                let beside = |path: &Path| path::absolute(file.with_file_name(path)).ok().filter(|it| it.is_file());
-                let local = beside(&path).or_else(|| beside(&list_file::percent_decoded(&path)));
-                content.tracks.push(library_path(&local.unwrap_or(path)));
+            Location::FileUrl(encoded) => {
+                let path = percent_decoded(encoded);
+                beside(&path).unwrap_or(path)
             }
-        }
+            Location::Path(path) => {
+                beside(path.as_ref()).or_else(|| beside(&percent_decoded(path))).unwrap_or_else(|| path.into())
+            }
+        };
+        content.tracks.push(library_path(&path));
+    }
+    if content.tracks.len() == tracks_before {
+        return Err(invalid("it lists no files; to play a stream, use radioctl edit-mount MOUNT --relay URL".into()));
     }
     content.skip_unknown = true;
     Ok(())
@@ -132,10 +149,11 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let list = root.path().join("list.m3u");
         fs::write(root.path().join("01.mp3"), "x").unwrap();
-        fs::write(&list, "0%31.mp3\n../Jazz/02.mp3\nhttp://u:SECRET@radio.test/live\n").unwrap();
+        fs::write(&list, "0%31.mp3\n..\\Jazz\\02.mp3\nhttp://u:SECRET@radio.test/live\nsmb://u:SECRET@nas/A%20B.mp3")
+            .unwrap();
         let (mut content, mut warnings) = (PlaylistContent::default(), Vec::new());
         add_list(&mut content, &list, &mut warnings).unwrap();
-        assert_eq!(content.tracks, [library_path(&root.path().join("01.mp3")), "Jazz/02.mp3".into()]);
+        assert_eq!(content.tracks, [library_path(&root.path().join("01.mp3")), "Jazz/02.mp3".into(), "A B.mp3".into()]);
         assert!(content.skip_unknown && warnings.len() == 1 && !warnings[0].contains("SECRET"), "{warnings:?}");
         fs::write(&list, "#EXTM3U\n").unwrap();
         assert!(add_list(&mut content, &list, &mut warnings).is_err());

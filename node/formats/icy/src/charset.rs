@@ -1,10 +1,17 @@
-//! Detects and decodes the charset of text from encoders and playout software.
+//! Detects and decodes the charset of text that does not declare it reliably: titles, tags and playlists.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use autoradio_text::{InvalidValue, invalid};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
+/// The charsets of old Windows, macOS and Unix programs.
+const LEGACY_CHARSETS: &str = "cp1252 cp1250 cp1251 cp1253 cp1254 cp1255 cp1256 cp1257 cp1258 windows-874 shift_jis \
+    gb18030 big5 euc-kr euc-jp iso-8859-2 koi8-r ibm866 macintosh";
+/// The charset of a playlist is guessed from this much of its text, which bounds the time.
+const PLAYLIST_SAMPLE_BYTES: usize = 64 << 10;
+const UTF_8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// Looks up a charset by its WHATWG label, ignoring case.
 pub(crate) fn by_label(name: &[u8]) -> Option<&'static Encoding> {
@@ -80,6 +87,45 @@ pub(crate) fn to_text(bytes: &[u8], fallback: Option<&'static Encoding>) -> Stri
 #[must_use]
 pub fn decode(bytes: &[u8], fallback: Option<&str>) -> String {
     to_text(bytes, fallback.and_then(|name| by_label(name.as_bytes())))
+}
+
+/// Without a byte order mark, the ASCII character that starts a playlist gives UTF-16 away.
+fn utf_16_of_playlist(bytes: &[u8]) -> Option<&'static Encoding> {
+    match bytes {
+        [0xff, 0xfe, ..] | [_, 0, ..] => Some(UTF_16LE),
+        [0xfe, 0xff, ..] | [0, ..] => Some(UTF_16BE),
+        _ => None,
+    }
+}
+
+/// Decodes a playlist in UTF-16 or UTF-8. Invalid bytes become U+FFFD.
+pub(crate) fn decode_unicode_playlist(bytes: &[u8]) -> String {
+    utf_16_of_playlist(bytes).unwrap_or(UTF_8).decode_with_bom_removal(bytes).0.into_owned()
+}
+
+/// Like [`decode`], for a playlist, which may also be UTF-16 or have a byte order mark.
+#[must_use]
+pub fn decode_playlist(bytes: &[u8], fallback: Option<&str>) -> String {
+    match utf_16_of_playlist(bytes) {
+        Some(_) => decode_unicode_playlist(bytes),
+        None => decode(bytes.strip_prefix(UTF_8_BOM).unwrap_or(bytes), fallback),
+    }
+}
+
+/// Like [`decode_playlist`]. A few names are too little for a reliable guess, so another legacy charset is used if
+/// `count_matches` finds more known names in its text.
+pub(crate) fn decode_playlist_by_matches(bytes: &[u8], count_matches: &dyn Fn(&str) -> usize) -> String {
+    let mut sample = Vec::new();
+    for line in bytes.split(|byte| matches!(byte, b'\r' | b'\n')) {
+        if sample.len() + line.len() < PLAYLIST_SAMPLE_BYTES && std::str::from_utf8(line).is_err() {
+            sample.extend(line.iter().chain(b"\n"));
+        }
+    }
+    let others = LEGACY_CHARSETS.split(' ').filter_map(|name| by_label(name.as_bytes()));
+    let best = std::iter::once(guess(&sample))
+        .chain(others)
+        .min_by_key(|charset| Reverse(count_matches(&charset.decode_without_bom_handling(&sample).0)));
+    decode_playlist(bytes, best.map(Encoding::name))
 }
 
 /// The guessed charset of texts that one program wrote, such as the tags of a file. Each of them may be too short for

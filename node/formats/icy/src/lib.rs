@@ -1,4 +1,5 @@
-//! The wire formats of Icecast and SHOUTcast, without IO: request and response heads, chunked bodies and the PROXY protocol.
+//! The wire formats of Icecast and SHOUTcast, without IO: request and response heads, chunked bodies, playlists and
+//! the PROXY protocol.
 //!
 //! The HTTP server, relays and `radioctl send` share this crate. Start with [`head::RequestHead`] and [`response_heads`].
 
@@ -10,6 +11,7 @@ pub mod framing;
 pub mod head;
 pub mod media_type;
 pub mod paths;
+pub mod playlist;
 pub mod proxy_protocol;
 pub mod response;
 pub mod response_heads;

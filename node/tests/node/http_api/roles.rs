@@ -121,6 +121,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE tracks/{track}/cover", Music, 200, ""),
     ("GET track-folders", Viewer, 200, ""),
     ("POST track-folders/move", Music, 200, r#"{"folder": "Own", "mount": "/dj/live"}"#),
+    ("POST playlist-entries", Viewer, 200, "one.mp3"),
     ("POST playlists", Owner, 201, r#"{"name": "shared-{name}"}"#),
     ("POST playlists", Operator, 201, r#"{"name": "new-{name}", "mount": "/dj/live"}"#),
     ("GET playlists", Viewer, 200, ""),

@@ -1,11 +1,17 @@
 //! Playlists. A mount's setting `playlist` puts them on air.
 
+use std::time::Duration;
+
+use autoradio_icy::playlist::{self, Location};
 use autoradio_proto::admin::{
     DeletePlaylistRequest, ListPlaylistsRequest, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply,
     PutPlaylistRequest, library_server::Library,
 };
-use axum::{extract::State, http::StatusCode};
-use serde::Deserialize;
+use axum::{
+    extract::{Request, State},
+    http::StatusCode,
+};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -15,15 +21,17 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, download::Binary, durations, read_body},
 };
 
+/// Timeout for receiving an M3U or PLS file.
+const FILE_TIMEOUT: Duration = Duration::from_secs(120);
+
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(list_playlists, create_playlist)).routes(routes!(
-        get_playlist,
-        edit_playlist,
-        delete_playlist
-    ))
+    OpenApiRouter::default()
+        .routes(routes!(list_playlists, create_playlist))
+        .routes(routes!(get_playlist, edit_playlist, delete_playlist))
+        .routes(routes!(read_playlist_entries))
 }
 
 /// The tracks of a playlist.
@@ -73,6 +81,14 @@ struct PlaylistEdit {
     /// The settings to reset, by their `name` or `field` in `/resources/playlist/settings`.
     #[serde(default)]
     clear: Vec<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct PlaylistEntries {
+    /// The paths and URLs of the files, in playing order.
+    files: Vec<String>,
+    /// The number of entries that are streams, which a playlist cannot play.
+    streams: usize,
 }
 
 async fn all(api: &Api, login: &Login) -> Result<Vec<PlaylistInfo>, Problem> {
@@ -162,4 +178,24 @@ async fn delete_playlist(
 ) -> Result<StatusCode, Problem> {
     api.admin.delete_playlist(editor.request(DeletePlaylistRequest { name })).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Read the entries of an M3U or PLS file
+///
+/// The body is the file, of up to 8 MiB and in any charset. Nothing is stored. To import it, send `files` as the
+/// `tracks` of a playlist's `content`, with `skip_unknown`.
+#[utoipa::path(
+    post, path = "/playlist-entries", tag = "music",
+    request_body(content = Binary, content_type = "application/octet-stream"),
+    responses((status = 200, description = "The entries", body = PlaylistEntries))
+)]
+async fn read_playlist_entries(
+    State(api): State<Api>,
+    login: Login,
+    request: Request,
+) -> Result<Json<PlaylistEntries>, Problem> {
+    let bytes = read_body(request, playlist::FILE_BYTES_MAX, FILE_TIMEOUT).await?;
+    let mut files = Box::pin(api.admin.read_playlist_file(login.request(bytes))).await?;
+    let streams = files.extract_if(.., |entry| Location::parse(entry) == Location::Stream).count();
+    Ok(Json(PlaylistEntries { files, streams }))
 }

@@ -6,6 +6,7 @@ pub(crate) mod dj;
 mod editing;
 mod edits;
 mod listing;
+mod playlist_file;
 pub(crate) mod playlist_warnings;
 pub(crate) mod playlists;
 mod programme;
@@ -34,6 +35,7 @@ use autoradio_proto::{
     },
     failure,
 };
+use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
@@ -186,6 +188,16 @@ impl AdminService {
     pub async fn read_track(&self, request: Request<ReadTrack>) -> Result<TrackPart, Status> {
         let (context, asker, request) = self.library_call(request).await?;
         Box::pin(tracks::read(&context, &asker, request)).await
+    }
+
+    /// Parses an M3U or PLS file. The tracks that the caller may see help to guess its charset.
+    ///
+    /// # Errors
+    /// The caller may not view the cluster, or the file is no such playlist.
+    pub async fn read_playlist_file(&self, request: Request<Bytes>) -> Result<Vec<String>, Status> {
+        let (Context { raft, .. }, asker, bytes) = self.library_call(request).await?;
+        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
+        visible.search(move |visible| playlist_file::entries(visible, &bytes)).await
     }
 }
 

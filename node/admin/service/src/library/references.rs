@@ -2,15 +2,12 @@
 
 use std::{cell::OnceCell, collections::BTreeMap};
 
-use autoradio_icy::charset;
+use autoradio_icy::{charset, playlist::Location};
 use autoradio_machine::library::{Library, Track, TrackId};
 use autoradio_proto::failure;
 use autoradio_text::{Action, advise, redact, unicode};
 use percent_encoding::percent_decode_str;
 use tonic::{Code, Status};
-
-/// The URL schemes with which players name files.
-const FILE_SCHEMES: [&str; 5] = ["file", "smb", "cifs", "afp", "nfs"];
 
 /// The words of which many albums' folders and files are named, such as `Greatest Hits/CD 1/Track 01.mp3`.
 const COMMON_WORDS: &str = "album artist artists audio best bonus cd disc disk greatest hits interlude intro live music \
@@ -27,7 +24,7 @@ pub(super) struct References<'a, F> {
 }
 
 /// Removes the differences of case and of Unicode form.
-fn folded(text: &str) -> String {
+pub(super) fn folded(text: &str) -> String {
     if text.is_ascii() { text.to_ascii_lowercase() } else { unicode::composed(&text.to_lowercase()).into() }
 }
 
@@ -55,14 +52,14 @@ fn readings(entry: &str) -> Vec<String> {
     let unquoted = ['"', '\''].into_iter().find_map(|quote| entry.strip_prefix(quote)?.strip_suffix(quote));
     let mut readings = Vec::new();
     for text in unquoted.into_iter().chain([entry]) {
-        match text.split_once(':') {
-            Some((scheme, rest)) if FILE_SCHEMES.iter().any(|known| scheme.eq_ignore_ascii_case(known)) => {
-                let path = rest.strip_prefix("//").map_or(rest, |rest| rest.split_once('/').unwrap_or_default().1);
+        match Location::parse(text) {
+            Location::FileUrl(path) => {
+                let path = path.trim_start_matches('/');
                 readings.extend([decoded(path), path.into()]);
             }
-            // A stream is no file, whatever its URL ends with. A single letter is a Windows drive.
-            Some((scheme, rest)) if scheme.len() > 1 && rest.starts_with("//") => break,
-            _ => readings.extend([text.into(), decoded(text)]),
+            // A stream is no file, whatever its URL ends with.
+            Location::Stream => break,
+            Location::Path(path) => readings.extend([path.into(), decoded(path)]),
         }
     }
     readings.dedup();

@@ -69,7 +69,7 @@ pub fn coding(declared: &str, start: &[u8]) -> Option<Coding> {
 pub fn classify(start: &[u8], is_complete: bool) -> Option<BodyKind> {
     let has = |bytes: usize| (is_complete || start.len() >= bytes).then_some(());
     has(START_BYTES)?;
-    if has_text_start(start) || utf_16_order(start).is_some() {
+    if has_text_start(start) || is_utf_16(start) {
         return Some(BodyKind::Text);
     }
     if matches!(magic(start), Some(Magic::Mp4 | Magic::Mp4Segment)) {
@@ -98,31 +98,22 @@ fn has_text_start(start: &[u8]) -> bool {
     TEXT_STARTS.iter().any(|known| text.get(..known.len()).is_some_and(|it| it.eq_ignore_ascii_case(known.as_bytes())))
 }
 
-/// Converts two bytes to a UTF-16 code unit.
-type ByteOrder = fn([u8; 2]) -> u16;
-
 /// Detects UTF-16 by the ASCII characters that every playlist starts with. A byte order mark alone is not enough,
 /// because FF FE also starts an MPEG audio frame.
-fn utf_16_order(start: &[u8]) -> Option<ByteOrder> {
+fn is_utf_16(start: &[u8]) -> bool {
     let is_ascii =
         |unit: u16| u8::try_from(unit).is_ok_and(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
-    let start = start.get(..START_BYTES)?;
-    let orders: [ByteOrder; 2] = [u16::from_le_bytes, u16::from_be_bytes];
-    orders.into_iter().find(|order| code_units(start, *order).skip_while(|unit| *unit == 0xfeff).all(is_ascii))
-}
-
-fn code_units(bytes: &[u8], order: ByteOrder) -> impl Iterator<Item = u16> {
-    bytes.as_chunks::<2>().0.iter().map(move |pair| order(*pair))
+    let Some(start) = start.get(..START_BYTES) else { return false };
+    [u16::from_le_bytes, u16::from_be_bytes].into_iter().any(|order| {
+        start.as_chunks::<2>().0.iter().copied().map(order).skip_while(|unit| *unit == 0xfeff).all(is_ascii)
+    })
 }
 
 /// Decodes a text body, and removes its byte order mark and padding. Text that is neither UTF-8 nor UTF-16 is read in
 /// `charset`, or else in a guessed charset.
 #[must_use]
 pub fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
-    let text = match utf_16_order(bytes) {
-        Some(order) => String::from_utf16_lossy(&code_units(bytes, order).collect::<Vec<_>>()),
-        None => charset::decode(bytes.strip_prefix(UTF_8_BOM).unwrap_or(bytes), charset),
-    };
+    let text = charset::decode_playlist(bytes, charset);
     text.trim_start_matches(|c: char| c == '\u{feff}' || c.is_whitespace()).trim_end_matches('\0').to_owned()
 }
 

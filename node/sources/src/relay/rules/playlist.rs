@@ -1,5 +1,7 @@
-//! Parses the playlists of upstream stations: M3U, PLS, ASX, XSPF and SMIL. HLS playlists are passed on to `hls`.
+//! Finds the URLs in the playlists of upstream stations: M3U, PLS, ASX, XSPF and SMIL. HLS playlists are passed on to
+//! `hls`.
 
+use autoradio_icy::playlist::{self, lines};
 use url::Url;
 
 use super::{
@@ -15,7 +17,6 @@ const FILE_EXTENSIONS: [&str; 7] = ["mp3", "aac", "ogg", "oga", "opus", "flac", 
 /// Why a playlist has nothing playable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlaylistError {
-    /// The playlist has no entries.
     #[error("the playlist lists no stream")]
     Empty,
     /// No entry is HTTP or HTTPS. The first one has this scheme.
@@ -29,7 +30,6 @@ pub enum PlaylistError {
     ByteRange,
 }
 
-/// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlaylistContents {
     /// URLs of streams or of other playlists, the best first.
@@ -44,11 +44,6 @@ enum Format {
     /// PLS, the INI form of ASX, and Internet shortcuts. The entries' keys are this word and an optional number.
     Ini(&'static str),
     Xml,
-}
-
-/// The lines that are not blank. Old Macintosh programs end lines with a carriage return alone.
-fn lines(text: &str) -> impl Iterator<Item = &str> {
-    text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty())
 }
 
 fn format_of(text: &str) -> Option<Format> {
@@ -100,10 +95,8 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, Playlis
         {
             return MediaPlaylist::parse(text, base).map(PlaylistContents::Media);
         }
-        Some(Format::M3u) => {
-            lines(text).filter(|line| !line.starts_with('#')).take(ENTRIES_MAX).map(str::to_owned).collect()
-        }
-        Some(Format::Ini(key)) => numbered_values(text, key),
+        Some(Format::M3u) => first_urls(playlist::entries(text)),
+        Some(Format::Ini(key)) => first_urls(playlist::numbered_values(text, key)),
         Some(Format::Xml) => xml_playlist::entries(text, ENTRIES_MAX),
         None => Vec::new(),
     };
@@ -114,18 +107,9 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, Playlis
     }
 }
 
-/// The values of the keys `File1`, `File2` and so on, in the order of their numbers.
-fn numbered_values(text: &str, key: &str) -> Vec<String> {
-    let entry = |line: &str| {
-        let (name, value) = line.split_once('=')?;
-        let (word, number) = name.trim().split_at_checked(key.len())?;
-        let value = value.trim().trim_matches('"');
-        (word.eq_ignore_ascii_case(key) && !value.is_empty())
-            .then(|| (number.parse().unwrap_or(u32::MAX), value.to_owned()))
-    };
-    let mut entries: Vec<(u32, String)> = lines(text).filter_map(entry).take(ENTRIES_MAX).collect();
-    entries.sort_by_key(|(number, _)| *number);
-    entries.into_iter().map(|(_, value)| value).collect()
+/// An entry that starts with `#` can name a local file, but as a URL it would name the playlist itself.
+fn first_urls(entries: Vec<&str>) -> Vec<String> {
+    entries.into_iter().filter(|entry| !entry.starts_with('#')).take(ENTRIES_MAX).map(str::to_owned).collect()
 }
 
 fn listed(mut urls: Vec<Url>) -> Result<PlaylistContents, PlaylistError> {

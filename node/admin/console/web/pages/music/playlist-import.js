@@ -4,30 +4,11 @@ import { api } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { field, input } from "../../lib/form.js";
 import { plural } from "../../lib/format.js";
-import { isAscii, readList } from "./list-file.js";
 import { fillPlaylist } from "./playlist-filling.js";
 import { targetFields } from "./playlist-target.js";
 import { report } from "./report.js";
 
 const LIST_BYTES_MAX = 8 << 20;
-const SEARCH_WORDS = 4;
-const SEARCH_RESULTS = 50;
-
-/** @param {string} text */
-const folded = text => text.normalize("NFC").toLowerCase();
-
-/** @param {string} name Of a file or a folder. */
-async function isInLibrary(name) {
-  // These characters come from a wrong character set.
-  if (/[\p{Cc}\ufffd]/u.test(name)) return false;
-  const q = name
-    .split(/\s+/)
-    .filter(word => !isAscii(word))
-    .slice(0, SEARCH_WORDS)
-    .join(" ");
-  const { items } = await api.get("tracks", { query: { q, limit: SEARCH_RESULTS } });
-  return items.some(track => track.paths.some(path => folded(path).split("/").includes(folded(name))));
-}
 
 /** @param {string[]} mounts The mounts that the user may change. */
 export async function importPlaylist(mounts) {
@@ -41,7 +22,7 @@ export async function importPlaylist(mounts) {
   const onSubmit = async values => {
     const [file, target] = [chooser.files?.[0] ?? new Blob(), fields.read(values)];
     if (file.size > LIST_BYTES_MAX) throw new Error("The file is larger than 8 MiB. Choose an M3U or PLS file.");
-    const { files, streams } = await readList(new Uint8Array(await file.arrayBuffer()), isInLibrary);
+    const { files, streams } = await api.post("playlist-entries", file);
     const aboutStreams = "A playlist cannot play web addresses; give the mount a relay instead.";
     if (files.length === 0) throw new Error(`The file lists no audio files. ${streams > 0 ? aboutStreams : ""}`);
     const { added, warnings } = await fillPlaylist(target, files);
