@@ -8,6 +8,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_runtime::atomic_file;
 use data_encoding::HEXLOWER;
 
 use crate::{files, threads::Mutex};
@@ -29,7 +30,7 @@ impl EntryFiles {
         if !dir.exists() {
             fs::create_dir(&dir)?;
         }
-        files::remove_unfinished(&dir)?;
+        atomic_file::remove_unfinished(&dir, "")?;
         Ok(Self { dir, removed: Arc::default() })
     }
 

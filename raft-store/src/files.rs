@@ -2,16 +2,12 @@
 
 use std::{
     fs::{self, DirBuilder, File},
-    io::{self, BufWriter, Write},
+    io,
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::Path,
 };
 
-use crate::disk::ContentWriter;
-
-/// A large file is synced after every this many bytes, because syncs of the Raft log must wait for pending writes to
-/// the same disk.
-const SYNC_EVERY_BYTES: usize = 4 << 20;
+use autoradio_runtime::atomic_file::{self, Options};
 
 /// Creates a folder if needed and makes it private to this user, because logs and snapshots contain password hashes.
 pub(crate) fn create_private_folder(dir: &Path) -> io::Result<()> {
@@ -33,36 +29,9 @@ pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Replaces a file atomically: writes a temporary file, fsyncs it, renames it, and fsyncs the folder.
+/// Replaces a file atomically and durably.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    replace_with(path, &mut |out| out.write_all(bytes))
-}
-
-/// Like [`replace`], but `fill` streams the contents.
-pub(crate) fn replace_with(path: &Path, fill: &mut ContentWriter<'_>) -> io::Result<()> {
-    let temporary = path.with_extension("tmp");
-    let mut out = BufWriter::new(SyncingWriter { file: File::create(&temporary)?, unsynced_bytes: 0 });
-    let written = fill(&mut out).and_then(|()| out.into_inner()?.file.sync_all());
-    if let Err(error) = written {
-        // Remove the partial file, because on a full disk the log needs its space.
-        if let Err(error) = fs::remove_file(&temporary) {
-            tracing::warn!(%error, file = %temporary.display(), "an unfinished file could not be removed");
-        }
-        return Err(error);
-    }
-    fs::rename(&temporary, path)?;
-    sync_folder(path.parent().unwrap_or(Path::new(".")))
-}
-
-/// Removes the temporary files that an interrupted [`replace`] left in a folder.
-pub(crate) fn remove_unfinished(dir: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|extension| extension == "tmp") {
-            fs::remove_file(path)?;
-        }
-    }
-    Ok(())
+    atomic_file::replace(path, bytes, Options::DURABLE)
 }
 
 /// Removes a file, if it exists.
@@ -70,26 +39,6 @@ pub(crate) fn remove_if_present(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
-    }
-}
-
-/// Syncs its file after each [`SYNC_EVERY_BYTES`].
-struct SyncingWriter {
-    file: File,
-    unsynced_bytes: usize,
-}
-
-impl Write for SyncingWriter {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.unsynced_bytes >= SYNC_EVERY_BYTES {
-            self.file.sync_data()?;
-            self.unsynced_bytes = 0;
-        }
-        self.file.write(bytes).inspect(|written| self.unsynced_bytes += written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
     }
 }
 

@@ -2,9 +2,11 @@
 
 use std::{
     fs::{self, File},
-    io,
+    io::{self, BufWriter, Write},
     path::{Path, PathBuf},
 };
+
+use autoradio_runtime::atomic_file::{self, Options};
 
 use crate::{
     disk::{ContentWriter, Files, OpenFile},
@@ -23,7 +25,7 @@ impl FolderFiles {
     /// Opens or creates the folder, and removes the temporary files of an earlier process.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&dir)?;
-        files::remove_unfinished(&dir)?;
+        atomic_file::remove_unfinished(&dir, "")?;
         // Unlink instead of truncating: during a handover, the previous process may still be playing from the file.
         files::remove_if_present(&dir.with_file_name(CONTENT_FILE))?;
         Ok(Self { dir })
@@ -62,7 +64,11 @@ impl Files for FolderFiles {
     }
 
     fn replace_with(&self, name: &str, fill: &mut ContentWriter<'_>) -> io::Result<()> {
-        files::replace_with(&self.dir.join(name), fill)
+        atomic_file::replace_with(&self.dir.join(name), Options::DURABLE, &mut |file| {
+            let mut out = BufWriter::new(file);
+            fill(&mut out)?;
+            out.flush()
+        })
     }
 
     fn create_temporary(&self) -> io::Result<OpenFile> {

@@ -1,10 +1,8 @@
 //! Resolves this machine's fully qualified name (`hostname -f`).
 
 use std::{
-    fs,
-    io::{self, Write},
+    fs, io,
     net::{IpAddr, ToSocketAddrs},
-    os::unix::fs::PermissionsExt,
     path::Path,
     process::Command,
     sync::mpsc,
@@ -13,6 +11,7 @@ use std::{
 };
 
 use autoradio_placement::nodes::own_address::is_private;
+use autoradio_runtime::atomic_file::{self, Options};
 
 /// Timeout for a lookup. An unresponsive name server would otherwise take 30 seconds.
 const RESOLVER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -82,12 +81,10 @@ fn read_cache(name: &str, data_dir: &Path) -> Vec<IpAddr> {
 }
 
 fn write_cache(name: &str, ips: &[IpAddr], data_dir: &Path) -> io::Result<()> {
-    let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
+    let text = ips.iter().fold(format!("{name}\n"), |text, ip| format!("{text}{ip}\n"));
     // Root may write the file during `init`, and the service user must be able to read it.
-    file.as_file().set_permissions(fs::Permissions::from_mode(0o644))?;
-    writeln!(file, "{name}")?;
-    ips.iter().try_for_each(|ip| writeln!(file, "{ip}"))?;
-    file.persist(data_dir.join(CACHE_FILE)).map(drop).map_err(io::Error::from)
+    let options = Options { mode: Some(0o644), has_several_writers: true, ..Options::UNSYNCED };
+    atomic_file::replace(&data_dir.join(CACHE_FILE), text.as_bytes(), options)
 }
 
 #[cfg(test)]

@@ -3,11 +3,11 @@
 
 use std::{
     collections::BTreeMap,
-    io::Write,
     path::{Path, PathBuf},
 };
 
 use autoradio_machine::{ClusterId, InitRequest, Member, NodeId};
+use autoradio_runtime::atomic_file::{self, Options};
 use autoradio_store::Identity;
 use sha2::{Digest, Sha256};
 
@@ -104,11 +104,7 @@ impl Bootstrap {
     /// The file cannot be written or synced.
     pub fn store(&self, data_dir: &Path) -> std::io::Result<()> {
         std::fs::create_dir_all(data_dir)?;
-        let mut file = tempfile::NamedTempFile::new_in(data_dir)?;
-        file.write_all(&serde_json::to_vec(self)?)?;
-        file.as_file().sync_all()?;
-        file.persist(path(data_dir)).map_err(|error| error.error)?;
-        std::fs::File::open(data_dir)?.sync_all()
+        atomic_file::replace(&path(data_dir), &serde_json::to_vec(self)?, Options::PRIVATE)
     }
 
     /// Deletes the bootstrap record. Call this once the Raft log holds the same information.

@@ -9,6 +9,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use autoradio_runtime::atomic_file::{self, Options};
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
@@ -83,9 +84,8 @@ impl HashCache {
         let file = self.file.as_ref().ok_or_else(|| io::Error::other("neither XDG_CACHE_HOME nor HOME is set"))?;
         let folder = file.parent().unwrap_or(file);
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let temporary = file.with_extension(format!("{}.tmp", std::process::id()));
-        fs::write(&temporary, serde_json::to_vec(&self.entries)?)?;
-        fs::rename(temporary, file)?;
+        let options = Options { has_several_writers: true, ..Options::UNSYNCED };
+        atomic_file::replace(file, &serde_json::to_vec(&self.entries)?, options)?;
         let dated = |entry: io::Result<fs::DirEntry>| entry.and_then(|it| Ok((it.metadata()?.modified()?, it.path())));
         // Another sync may rename its temporary file meanwhile.
         let mut files = Vec::from_iter(fs::read_dir(folder)?.filter_map(|entry| dated(entry).ok()));

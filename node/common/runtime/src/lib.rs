@@ -7,6 +7,7 @@
 pub mod accept_errors;
 pub mod address;
 pub mod aligned;
+pub mod atomic_file;
 pub mod backoff;
 pub mod child;
 pub mod connection_limits;

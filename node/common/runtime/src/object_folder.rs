@@ -3,16 +3,16 @@
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, ErrorKind, Read, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::unix::fs::DirBuilderExt,
     path::{Component, Path, PathBuf},
 };
+
+use crate::atomic_file::{self, Options};
 
 /// Maximum size of an object. It is several times the size of the largest one that a node writes.
 pub const OBJECT_BYTES_MAX: u64 = 128 << 20;
 /// radioctl and the daemon pass an object to each other in chunks of this size.
 pub const CHUNK_BYTES: usize = 256 << 10;
-/// The ending of a file while it is being written.
-const PARTIAL: &str = ".partial";
 
 /// Objects as files below a root. A key is a relative path. Errors name the path.
 #[derive(Clone, Debug)]
@@ -46,7 +46,6 @@ impl ObjectFolder {
         })
     }
 
-    /// Reads an object.
     pub fn get(&self, key: &str) -> io::Result<Vec<u8>> {
         self.with(key, |path| {
             let file = File::open(path)?;
@@ -64,16 +63,11 @@ impl ObjectFolder {
     /// holds secrets and private audio.
     pub fn put(&self, key: &str, data: &[u8]) -> io::Result<()> {
         self.with(key, |path| {
-            let (folder, mut partial) = (path.parent().unwrap_or(&self.0), path.as_os_str().to_owned());
-            partial.push(PARTIAL);
-            DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-            let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
-            let written = file.write_all(data).and_then(|()| file.sync_data());
-            if let Err(error) = written.and_then(|()| compare(Path::new(&partial), data)) {
-                return fs::remove_file(&partial).and(Err(error));
-            }
-            fs::rename(&partial, path)?;
-            File::open(folder)?.sync_all()
+            DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(&self.0))?;
+            atomic_file::replace_with(path, Options::PRIVATE, &mut |file| {
+                file.write_all(data)?;
+                compare(file.read_back()?, data)
+            })
         })
     }
 
@@ -89,8 +83,8 @@ impl ObjectFolder {
     }
 }
 
-fn compare(path: &Path, data: &[u8]) -> io::Result<()> {
-    let (mut file, mut buffer) = (File::open(path)?, vec![0; 64 << 10]);
+fn compare(mut file: File, data: &[u8]) -> io::Result<()> {
+    let mut buffer = vec![0; 64 << 10];
     for expected in data.chunks(buffer.len()) {
         file.read_exact(&mut buffer[..expected.len()])?;
         if buffer[..expected.len()] != *expected {

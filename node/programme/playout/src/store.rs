@@ -12,6 +12,7 @@ use std::{
 
 use autoradio_files::layout::group_folder;
 use autoradio_machine::MountName;
+use autoradio_runtime::atomic_file::{self, Options};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{task::spawn_blocking, time::timeout};
 
@@ -53,9 +54,8 @@ fn missing_is_none<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 /// A file is not synced, because a damaged one is detected and made again.
 fn replace(path: &Path, data: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("new");
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    fs::write(&new, data).and_then(|()| fs::rename(new, path))
+    atomic_file::replace(path, data, Options::UNSYNCED)
 }
 
 fn segment_name(id: u64) -> String {
@@ -159,7 +159,7 @@ impl Store {
             let mut found = BTreeSet::new();
             for entry in missing_is_none(fs::read_dir(folder))?.into_iter().flatten() {
                 let path = entry?.path();
-                let id = path.file_stem().and_then(|stem| u64::from_str_radix(stem.to_str()?, 16).ok());
+                let id = path.file_prefix().and_then(|stem| u64::from_str_radix(stem.to_str()?, 16).ok());
                 match id.map(|id| (id, wanted.contains(&id) && path.extension().is_some_and(|it| it == SEGMENT))) {
                     Some((id, true)) => _ = found.insert(id),
                     Some((_, false)) => _ = missing_is_none(fs::remove_file(path))?,

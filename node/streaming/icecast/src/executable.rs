@@ -2,12 +2,14 @@
 
 use std::{
     fs,
-    io::{self, Read, Seek, Write},
-    os::unix::fs::{OpenOptionsExt, chown},
+    io::{self, Read, Seek},
     path::PathBuf,
 };
 
-use autoradio_runtime::child::{User, command, create_private_dir, user};
+use autoradio_runtime::{
+    atomic_file::{self, Options},
+    child::{User, command, create_private_dir, user},
+};
 use tokio::process::Command;
 
 use crate::rules::status_page;
@@ -49,17 +51,9 @@ impl Program {
     /// Replaces a file in the child's directory atomically. Only the child's user can read the file.
     pub(super) fn write_file(&self, name: &str, text: &str) -> io::Result<()> {
         create_private_dir(&self.dir, self.user.as_ref())?;
-        let temporary = self.dir.join(format!("{name}.new"));
-        match fs::remove_file(&temporary) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            other => other?,
-        }
-        let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        if let Some(user) = &self.user {
-            chown(&temporary, Some(user.uid), Some(user.gid))?;
-        }
-        fs::rename(&temporary, self.dir.join(name))
+        // Every start writes the files again, so they need no sync.
+        let options = Options { mode: Some(0o600), owner: self.user.as_ref(), ..Options::UNSYNCED };
+        atomic_file::replace(&self.dir.join(name), text.as_bytes(), options)
     }
 
     /// The last line of the error log, where Icecast records why it exited.

@@ -74,7 +74,7 @@ async fn until_icecast_is(context: &Context, state: &str) {
 async fn before_reload<T>(context: &Context, steps: impl AsyncFnOnce() -> T) -> T {
     let file = context.config.data_dir.join("icecast/icecast.xml");
     // A folder in place of the temporary file keeps the node from writing the configuration.
-    let obstacle = file.with_extension("xml.new");
+    let obstacle = file.with_extension("xml.tmp");
     eventually("no configuration is being written", async || fs::create_dir(&obstacle).ok()).await;
     let result = steps().await;
     fs::remove_dir(obstacle).expect("the folder is removed");

@@ -1,12 +1,13 @@
 //! Atomic writes of files that only the owner can read.
 
 use std::{
-    fs::{self, File},
-    io::{self, ErrorKind, Write},
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    fs,
+    io::{self, ErrorKind},
+    os::unix::fs::DirBuilderExt,
     path::Path,
 };
 
+use autoradio_runtime::atomic_file::{self, Options};
 use data_encoding::BASE64;
 
 use super::TrustError;
@@ -34,13 +35,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), TrustError> {
         if !folder.exists() {
             fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         }
-        // The temporary file is created with mode 0600, so other users can never read it.
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
-        file.as_file().set_permissions(fs::Permissions::from_mode(0o600))?;
-        file.write_all(text.as_bytes())?;
-        file.as_file().sync_all()?;
-        file.persist(path).map_err(|error| error.error)?;
-        File::open(folder)?.sync_all()
+        atomic_file::replace(path, text.as_bytes(), Options { has_several_writers: true, ..Options::PRIVATE })
     };
     write().map_err(failed(path))
 }
@@ -66,6 +61,8 @@ pub(super) fn pem(label: &str, der: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]

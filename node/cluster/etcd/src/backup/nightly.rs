@@ -8,7 +8,10 @@ use std::{
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::Machine;
-use autoradio_runtime::backoff::jittered;
+use autoradio_runtime::{
+    atomic_file::{self, Options},
+    backoff::jittered,
+};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
@@ -28,12 +31,6 @@ const FIRST_POLL_DELAY: Duration = Duration::from_secs(20);
 /// The hour (UTC) at which the daily snapshot becomes due. This hour falls at night in most of Europe.
 const HOUR: i8 = 2;
 
-/// The number of bytes written between two syncs of the file. Frequent syncs are needed because Raft log writes wait
-/// for any other unsynced data on the same disk.
-const SYNCED_BYTES: usize = 4 << 20;
-
-/// The name prefix of a file while it is being written.
-const UNFINISHED: &str = ".unfinished-";
 const PREFIX: &str = "autoradio-";
 const SUFFIX: &str = ".snapshot";
 
@@ -134,30 +131,22 @@ fn is_due(names: &[String], now: DateTime) -> bool {
 
 /// Atomically writes a snapshot file that only its owner can read, then deletes all but the newest `keep` snapshots.
 /// Returns the size in bytes.
-fn write(dir: &Path, now: DateTime, chunks: impl Iterator<Item = io::Result<Bytes>>, keep: usize) -> io::Result<usize> {
+fn write(
+    dir: &Path,
+    now: DateTime,
+    mut chunks: impl Iterator<Item = io::Result<Bytes>>,
+    keep: usize,
+) -> io::Result<usize> {
     std::fs::create_dir_all(dir)?;
-    // Remove partial files left by a power failure. No other process writes to this folder.
-    for entry in std::fs::read_dir(dir)? {
-        let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with(UNFINISHED) {
-            std::fs::remove_file(entry.path())?;
-        }
-    }
-    // The snapshot is readable only by its owner, because `tempfile` creates files with mode 0600.
-    let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(dir)?;
-    let (mut bytes, mut synced) = (0, 0);
-    for chunk in chunks {
-        let chunk = chunk?;
-        file.write_all(&chunk)?;
-        bytes += chunk.len();
-        if bytes - synced >= SYNCED_BYTES {
-            file.as_file().sync_data()?;
-            synced = bytes;
-        }
-    }
-    file.as_file().sync_all()?;
-    file.persist(dir.join(name(now))).map_err(|error| error.error)?;
-    std::fs::File::open(dir)?.sync_all()?;
+    atomic_file::remove_unfinished(dir, PREFIX)?;
+    let mut bytes = 0;
+    atomic_file::replace_with(&dir.join(name(now)), Options::PRIVATE, &mut |file| {
+        chunks.try_for_each(|chunk| {
+            let chunk = chunk?;
+            bytes += chunk.len();
+            file.write_all(&chunk)
+        })
+    })?;
     let names = names(dir, now)?;
     for old in names.iter().take(names.len().saturating_sub(keep)) {
         std::fs::remove_file(dir.join(old))?;
@@ -212,7 +201,7 @@ mod tests {
     #[test]
     fn partial_file_is_removed_by_the_next_backup() {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join(format!("{UNFINISHED}x7")), "half").unwrap();
+        std::fs::write(dir.path().join(name(at("2026-10-31T02:00:00")) + ".tmp"), "half").unwrap();
         write(dir.path(), at("2026-11-01T02:00:00"), state(), 3).unwrap();
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
     }

@@ -2,14 +2,14 @@
 //! `docs/architecture.md`).
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs, io,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use autoradio_placement::{deadline::request_time, failover::epoch};
+use autoradio_runtime::atomic_file::{self, Options};
 use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};
@@ -90,12 +90,7 @@ fn read_limit(path: &Path) -> io::Result<u64> {
 }
 
 fn write_limit(path: &Path, limit: u64) -> io::Result<()> {
-    let new = path.with_extension("new");
-    let mut file = File::create(&new)?;
-    writeln!(file, "{limit}")?;
-    file.sync_data()?;
-    fs::rename(new, path)?;
-    path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+    atomic_file::replace(path, format!("{limit}\n").as_bytes(), Options::DURABLE)
 }
 
 #[cfg(test)]

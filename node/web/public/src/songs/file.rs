@@ -1,12 +1,13 @@
 //! Saves the song lists in the data folder, and loads them when the node starts.
 
 use std::{
-    io::{self, Write},
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use autoradio_placement::seeded_hash::mix;
+use autoradio_runtime::atomic_file::{self, Options};
 use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -69,11 +70,8 @@ fn load(path: &Path) -> io::Result<Lists> {
 
 /// Replaces the file atomically, and returns its size in bytes.
 fn save(path: &Path, lists: &Lists) -> io::Result<u64> {
-    let (json, temporary) = (serde_json::to_vec(lists)?, path.with_extension("tmp"));
-    let mut file = std::fs::File::create(&temporary)?;
-    file.write_all(&json)?;
-    file.sync_data()?;
-    std::fs::rename(temporary, path)?;
+    let json = serde_json::to_vec(lists)?;
+    atomic_file::replace(path, &json, Options::DURABLE)?;
     Ok(json.len() as u64)
 }
 
