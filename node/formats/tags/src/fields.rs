@@ -66,6 +66,7 @@ pub(crate) struct Value {
 pub(crate) struct RawTag {
     pub values: Vec<Value>,
     pub picture: Option<Candidate>,
+    pub url: Option<Vec<u8>>,
 }
 
 impl RawTag {

@@ -6,7 +6,7 @@
 mod ape;
 mod chunks;
 mod id3v1;
-mod id3v2;
+pub(crate) mod id3v2;
 mod mp4;
 mod ogg;
 mod vorbis;

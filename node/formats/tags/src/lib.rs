@@ -1,7 +1,7 @@
 //! Reads the tags and the cover of an audio file, in bounded time and memory.
 //!
 //! Start with [`read`]. [`from_ffmetadata`] covers the containers that it cannot read, and [`complete`] fills the gaps
-//! from the file's name.
+//! from the file's name. [`StreamTag`] reads the titles of HLS streams.
 
 mod cover;
 mod ffmetadata;
@@ -10,6 +10,7 @@ mod file_name;
 mod formats;
 mod merge;
 mod source;
+mod stream_tag;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,7 @@ use std::io::{self, Read, Seek};
 pub use cover::{Cover, ImageFormat};
 pub use ffmetadata::from_ffmetadata;
 pub use file_name::complete;
+pub use stream_tag::StreamTag;
 
 /// What a file says about its recording. A text is empty if it is unknown.
 ///

@@ -38,6 +38,7 @@ struct Header {
 enum Content {
     Text(Field),
     NamedText,
+    NamedUrl,
     Picture,
 }
 
@@ -56,6 +57,7 @@ impl Content {
             b"TRCK" | b"TRK" => Field::TrackNumber,
             b"TCOM" | b"TCM" => Field::Composer,
             b"TXXX" | b"TXX" => return Some(Self::NamedText),
+            b"WXXX" | b"WXX" => return Some(Self::NamedUrl),
             b"APIC" | b"PIC" => return Some(Self::Picture),
             _ => return None,
         }))
@@ -63,7 +65,7 @@ impl Content {
 }
 
 /// Returns the tag that begins at `offset`, and the offset after it.
-pub(super) fn read(source: &mut Source<'_>, offset: u64) -> Option<(RawTag, u64)> {
+pub(crate) fn read(source: &mut Source<'_>, offset: u64) -> Option<(RawTag, u64)> {
     let [b'I', b'D', b'3', version, _, flags, size @ ..] = source.array::<10>(offset)? else { return None };
     let version = match version {
         2 => Version::V2,
@@ -182,6 +184,11 @@ fn add_frame(tag: &mut RawTag, content: Content, body: &[u8], version: Version) 
             let (name, text) = split(body);
             let name = if is_utf_16 { utf_16(name, *encoding == 2).into_bytes() } else { name.to_vec() };
             (Field::by_name(&name), text)
+        }
+        Content::NamedUrl => {
+            // The frame's encoding applies only to the name.
+            tag.url.get_or_insert_with(|| split_at_nul(split(body).1).0.to_vec());
+            return;
         }
         Content::Picture => {
             let after_label = if version == Version::V2 { body.get(3..) } else { Some(split_at_nul(body).1) };

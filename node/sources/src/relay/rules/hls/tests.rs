@@ -1,5 +1,4 @@
 use autoradio_media::Container;
-use id3::{Tag, TagLike, Version};
 use proptest::prelude::*;
 use url::Url;
 
@@ -21,12 +20,24 @@ fn chosen(text: &str) -> Vec<String> {
     variants(text, &base()).iter().map(|url| url.path().replace("/x/", "")).collect()
 }
 
-fn id3_tag(version: Version, artist: &str, song: &str) -> Vec<u8> {
-    let (mut tag, mut bytes) = (Tag::new(), Vec::new());
-    tag.set_artist(artist);
-    tag.set_title(song);
-    tag.write_to(&mut bytes, version).unwrap();
-    bytes
+/// Builds an ID3v2.3 or ID3v2.4 tag.
+fn id3_frames(version: u8, frames: &[(&str, &[u8])]) -> Vec<u8> {
+    let synchsafe = |size: usize| [21, 14, 7, 0].map(|shift| (size >> shift) as u8 & 0x7f);
+    let frame = |(id, body): &(&str, &[u8])| {
+        let size = if version == 4 { synchsafe(body.len()) } else { (body.len() as u32).to_be_bytes() };
+        [id.as_bytes(), &size, &[0, 0], body].concat()
+    };
+    let frames = Vec::from_iter(frames.iter().flat_map(frame));
+    [&b"ID3"[..], &[version, 0, 0], &synchsafe(frames.len()), &frames].concat()
+}
+
+/// Version 3 gets UTF-16, and version 4 gets UTF-8.
+fn id3_tag(version: u8, artist: &str, song: &str) -> Vec<u8> {
+    let body = |text: &str| match version {
+        3 => Vec::from_iter([1, 0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes))),
+        _ => [b"\x03", text.as_bytes()].concat(),
+    };
+    id3_frames(version, &[("TPE1", &body(artist)), ("TIT2", &body(song))])
 }
 
 /// Builds the transport stream packets of one table or PES packet.
@@ -45,7 +56,7 @@ fn transport_stream(song: &str) -> Vec<u8> {
     let pes = |pid, data: &[u8]| packets(pid, &[&[0, 0, 1, 0xc0, 0, 0, 0x80, 0, 0][..], data].concat());
     let streams = [0xe1, 1, 0xf0, 0, 0x1b, 0xe1, 0, 0xf0, 2, 9, 0, 0x03, 0xe1, 1, 0xf0, 0, 0x15, 0xe1, 2, 0xf0, 0];
     let tables = [packets(0, &table(0, &[0, 0, 0xe0, 0x10, 0, 1, 0xf0, 0])), packets(0x1000, &table(2, &streams))];
-    let tag = pes(0x102, &id3_tag(Version::Id3v24, "A", song));
+    let tag = pes(0x102, &id3_tag(4, "A", song));
     [tables.concat(), pes(0x100, b"video"), pes(0x101, &mp3(1)), tag, pes(0x101, &mp3(2))].concat()
 }
 
@@ -113,7 +124,7 @@ fn extinf_titles_are_plain_text_or_attributes() {
 
 #[test]
 fn titles_are_read_from_packed_audio() {
-    let tags = [id3_tag(Version::Id3v23, "Björk", "Jóga"), id3_tag(Version::Id3v24, "", "Ð¯")];
+    let tags = [id3_tag(3, "Björk", "Jóga"), id3_tag(4, "", "Ð¯")];
     let audio = Demuxer::default().read(&[&tags[0][..], &mp3(1), &tags[1], &mp3(2)].concat(), 0).unwrap();
     assert_eq!((audio.format, titles(&audio)), (Container::Mp3, vec![(0, "Björk - Jóga"), (mp3(1).len(), "Я")]));
     assert!(audio.data == [mp3(1), mp3(2)].concat());
@@ -123,8 +134,16 @@ fn titles_are_read_from_packed_audio() {
 fn mount_charset_applies_only_to_id3_text_that_is_declared_as_latin_1() {
     let latin_1 = b"ID3\x03\0\0\0\0\0\x0fTIT2\0\0\0\x05\0\0\0\xca\xe8\xed\xee";
     let title = |tag: &[u8], charset| titles::of_id3(tag, charset).unwrap().text().to_owned();
-    assert_eq!([None, Some("cp1251")].map(|charset| title(latin_1, charset)), ["Êèíî", "Кино"]);
-    assert_eq!(title(&id3_tag(Version::Id3v24, "Björk", "Jóga"), Some("cp1251")), "Björk - Jóga");
+    assert_eq!([Some("latin1"), Some("cp1251")].map(|charset| title(latin_1, charset)), ["Êèíî", "Кино"]);
+    assert_eq!(title(&id3_frames(3, &[("TIT2", b"\0Beyonc\xe9")]), None), "Beyoncé");
+    assert_eq!(title(&id3_tag(4, "Björk", "Jóga"), Some("cp1251")), "Björk - Jóga");
+}
+
+#[test]
+fn id3_title_has_all_artists_and_the_url() {
+    let tag = id3_frames(4, &[("TPE1", b"\x03A\0B\0"), ("TIT2", b"\x03C"), ("WXXX", b"\x03name\0http://a.example/c")]);
+    let title = titles::of_id3(&tag, None).unwrap();
+    assert_eq!((title.text(), title.url()), ("A, B - C", "http://a.example/c"));
 }
 
 #[test]
@@ -137,7 +156,7 @@ fn titles_are_read_from_a_transport_stream_with_a_prefix() {
 
 #[test]
 fn titles_are_read_from_mp4_events() {
-    let (strings, tag) = (&b"https://aomedia.org/emsg/ID3\0\0"[..], id3_tag(Version::Id3v24, "A", "B"));
+    let (strings, tag) = (&b"https://aomedia.org/emsg/ID3\0\0"[..], id3_tag(4, "A", "B"));
     for fields in [[&[0; 4], strings, &[0; 16]].concat(), [&[1, 0, 0, 0][..], &[0; 20], strings].concat()] {
         let size = (8 + fields.len() + tag.len()) as u32;
         let segment = [&size.to_be_bytes()[..], b"emsg", &fields, &tag].concat();
@@ -164,7 +183,7 @@ proptest! {
         let mut data = match kind {
             0 => MP4.to_vec(),
             1 => transport_stream("B"),
-            _ => [id3_tag(Version::Id3v23, "A", "B"), mp3(1)].concat(),
+            _ => [id3_tag(3, "A", "B"), mp3(1)].concat(),
         };
         changes.into_iter().for_each(|(at, byte)| data[at] = byte);
         data.truncate(length);

@@ -1,10 +1,7 @@
 //! Reads song titles from ID3 tags and from `#EXTINF`.
 
-use std::io::Cursor;
-
-use autoradio_icy::charset;
+use autoradio_tags::StreamTag;
 use autoradio_text::Title;
-use id3::{Tag, TagLike};
 
 use super::attributes::attribute;
 
@@ -24,10 +21,8 @@ pub(super) fn tag_length(data: &[u8]) -> Option<usize> {
 /// The title in an ID3v2 tag: `TPE1` and `TIT2`, with the URL in `WXXX`. `None` if the tag names no song.
 pub(super) fn of_id3(tag: &[u8], charset: Option<&str>) -> Option<Title> {
     let start = tag.get(..tag_length(tag)?.min(PARSED_BYTES_MAX))?;
-    let tag = id3::partial_tag_ok(Tag::read_from2(Cursor::new(start))).ok()?;
-    let url = tag.extended_links().next().map_or("", |link| &link.link);
-    let [artist, song] = [tag.artist(), tag.title()].map(|text| repair(text.unwrap_or_default(), start, charset));
-    combine(&artist, &song, url)
+    let StreamTag { artist, title, url } = StreamTag::read(start, charset)?;
+    combine(&repair(artist), &repair(title), &url)
 }
 
 /// The title after the comma of `#EXTINF`. It is either plain text or `title="…",artist="…"`.
@@ -46,18 +41,8 @@ fn combine(artist: &str, song: &str, url: &str) -> Option<Title> {
     Some(Title::new(&parts.join(" - "), url)).filter(|title| !title.text().is_empty())
 }
 
-/// Joins the values of a text frame of `tag`. Many programs declare any charset as Latin-1, so such a frame is read as
-/// UTF-8 if it is valid, else in the mount's `charset`.
-fn repair(text: &str, tag: &[u8], charset: Option<&str>) -> String {
+/// Restores UTF-8 that a packager has read as Latin-1 and encoded again.
+fn repair(text: String) -> String {
     let bytes: Option<Vec<u8>> = text.chars().map(|char| u8::try_from(char).ok()).collect();
-    // The id3 crate does not report a frame's encoding. Only a Latin-1 frame has exactly these bytes.
-    let is_latin_1 = |bytes: &[u8]| tag.windows(bytes.len()).any(|window| window == bytes);
-    let repaired = bytes.and_then(|bytes| match String::from_utf8(bytes) {
-        Ok(text) => Some(text),
-        Err(error) if charset.is_some() && is_latin_1(error.as_bytes()) => {
-            Some(charset::decode(error.as_bytes(), charset))
-        }
-        Err(_) => None,
-    });
-    repaired.as_deref().unwrap_or(text).trim_matches('\0').replace('\0', ", ")
+    bytes.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or(text)
 }
