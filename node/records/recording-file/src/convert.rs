@@ -1,21 +1,11 @@
 //! Joins parts of different audio formats into one file, by re-encoding them with ffmpeg.
 
-use std::{
-    fs::File,
-    io::{self, Read, Seek},
-    path::Path,
-    process::{Child, Command, ExitStatus, Stdio},
-};
+use std::{io, path::Path, thread};
 
 use autoradio_media::{AudioCodec, Container, file::FileEnd};
-use autoradio_runtime::child::{ProgramMode, Sandbox, find};
+use autoradio_runtime::child::{FfmpegLimits, FolderJob, JobInput, JobOutput};
 
 use crate::part::Part;
-
-/// How much of ffmpeg's error output is read.
-const ERRORS_BYTES_MAX: u64 = 1_024;
-/// The formats of the parts. A recording is untrusted input, and other formats can refer to files or URLs.
-const DEMUXERS: &str = "mp3,mov,ogg,flac,matroska,mpegts";
 
 /// ffmpeg's options for the format of `model`.
 fn encoder_options(model: &FileEnd, bits_per_s: u64) -> String {
@@ -50,44 +40,29 @@ fn pcm_options(model: &FileEnd) -> String {
     format!("-f s32le -ar {rate_hz} -ac {channels}")
 }
 
-pub(crate) fn ffmpeg(errors: &File) -> io::Result<Command> {
-    let mut command = Command::new(find(&ProgramMode::Auto, &["ffmpeg"]).ok_or(io::ErrorKind::NotFound)?);
-    command.args(["-nostdin", "-loglevel", "error"]).stderr(errors.try_clone()?);
-    Ok(command)
-}
-
-/// Starts ffmpeg with access to only the folder of `output`, which also holds the parts.
-pub(crate) fn start(command: &mut Command, output: &Path) -> io::Result<Child> {
-    let folder = output.parent().ok_or(io::ErrorKind::InvalidInput)?;
-    Sandbox::new(Path::new(command.get_program())).with_folder(folder).spawn(command)
-}
-
-pub(crate) fn input<'a>(command: &'a mut Command, part: &Part) -> &'a mut Command {
-    command.args(["-format_whitelist", DEMUXERS, "-i"]).arg(&part.path)
-}
-
-pub(crate) fn check(status: ExitStatus, mut errors: &File) -> io::Result<()> {
-    if status.success() {
-        return Ok(());
-    }
-    let mut text = Vec::new();
-    errors.rewind()?;
-    errors.take(ERRORS_BYTES_MAX).read_to_end(&mut text)?;
-    Err(io::Error::other(format!("{} ({status})", String::from_utf8_lossy(&text).trim())))
-}
-
-/// Decodes the parts one after another, and encodes them to `output` in the format of `model`.
+/// Decodes the parts one after another, and encodes them to `output` in the format of `model`. The folder of `output`
+/// also holds the parts.
 pub(crate) fn join(parts: &[Part], model: &FileEnd, bits_per_s: u64, output: &Path) -> io::Result<()> {
-    let (errors, pcm, (reader, writer)) = (tempfile::tempfile()?, pcm_options(model), io::pipe()?);
-    let options = format!("{pcm} -i pipe:0 {}", encoder_options(model, bits_per_s));
-    let mut encoder =
-        start(ffmpeg(&errors)?.args(options.split(' ')).arg(output).stdin(reader).stdout(Stdio::null()), output)?;
-    let decoded = parts.iter().filter(|part| part.has_audio()).try_for_each(|part| {
-        let mut decoder = ffmpeg(&errors)?;
-        input(&mut decoder, part).args(pcm.split(' ')).arg("pipe:1");
-        check(start(decoder.stdin(Stdio::null()).stdout(writer.try_clone()?), output)?.wait()?, &errors)
-    });
-    // Closing the pipe ends the encoder.
-    drop(writer);
-    check(encoder.wait()?, &errors).and(decoded)
+    let folder = output.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    let run = |input: JobInput<'_>, options: &str, output: JobOutput<'_>, limits: FfmpegLimits| {
+        FolderJob { folder, input, options, output, limits }.run().map_err(io::Error::other)
+    };
+    let pcm = pcm_options(model);
+    let (reader, writer) = io::pipe()?;
+    let encode = || {
+        let input_options = format!("-format_whitelist s32le {pcm}");
+        let input = JobInput::Pipe(reader, &input_options);
+        // The index of an MP4 file stays in memory, and a day of AAC needs more than the limit for audio.
+        run(input, &encoder_options(model, bits_per_s), JobOutput::File(output), FfmpegLimits::VIDEO)
+    };
+    thread::scope(|scope| {
+        let encoder = thread::Builder::new().spawn_scoped(scope, encode)?;
+        let mut with_audio = parts.iter().filter(|part| part.has_audio());
+        let decoded = with_audio.try_for_each(|part| {
+            run(JobInput::File(&part.path), &pcm, JobOutput::Pipe(writer.try_clone()?), FfmpegLimits::AUDIO)
+        });
+        // Closing the pipe ends the encoder.
+        drop(writer);
+        encoder.join().map_err(|_| io::Error::other("the encoder's thread has panicked"))?.and(decoded)
+    })
 }

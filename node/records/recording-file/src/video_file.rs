@@ -1,12 +1,12 @@
 //! Joins the parts of a video recording into one seekable file with ffmpeg. Only parts in another format are re-encoded.
 
-use std::{fs, io, path::Path, process::Stdio, time::Duration};
+use std::{fs, io, path::Path, time::Duration};
 
 use autoradio_description::Codec;
 use autoradio_media::{Container, FileStreams, Format, VideoTarget};
+use autoradio_runtime::child::{FfmpegLimits, FolderJob, JobInput, JobOutput};
 
 use crate::{
-    convert::{check, ffmpeg, input, start},
     part::{Media, Part, VideoFormat},
     video_stream::VideoStream,
 };
@@ -81,8 +81,7 @@ fn matching_candidate(target: &VideoTarget, format: &Format, any: &Part, scratch
 }
 
 fn run(part: &Part, options: &str, output: &Path) -> io::Result<()> {
-    let errors = tempfile::tempfile()?;
-    let mut command = ffmpeg(&errors)?;
-    input(&mut command, part).args(options.split(' ')).arg("-y").arg(output);
-    check(start(command.stdin(Stdio::null()).stdout(Stdio::null()), output)?.wait()?, &errors)
+    let folder = output.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    let (input, output) = (JobInput::File(&part.path), JobOutput::File(output));
+    FolderJob { folder, input, options, output, limits: FfmpegLimits::VIDEO }.run().map_err(io::Error::other)
 }

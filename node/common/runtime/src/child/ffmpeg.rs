@@ -1,9 +1,16 @@
 //! ffmpeg as a child process, which decodes and encodes for the node.
 //!
 //! Its input is untrusted. So ffmpeg runs in a [`Sandbox`], as the user `nobody` if the node is root. It reads only its
-//! standard input, and is limited to formats that cannot refer to other files.
+//! standard input, and is limited to formats that cannot refer to other files. A [`FolderJob`] may also use one folder.
 
-use std::{fs::File, os::unix::process::ExitStatusExt, process::Stdio, time::Duration};
+use std::{
+    fs::{self, File},
+    io::{self, PipeReader, PipeWriter, Read},
+    os::unix::process::ExitStatusExt,
+    path::Path,
+    process::Stdio,
+    time::Duration,
+};
 
 use rustix::process::{Resource, Signal, getrlimit};
 use tokio::{
@@ -13,22 +20,25 @@ use tokio::{
 };
 
 use super::{
-    LastLine, ProgramMode, Sandbox, describe_exit, find, log_output,
+    LastLine, ProgramMode, describe_exit, find, log_output,
     process::spawn_in,
     program::{confined_command, system_program},
-    sandbox::{SandboxSupport, is_snap},
+    sandbox::{Sandbox, SandboxSupport, is_snap},
     user,
 };
 
 const NAME: &str = "ffmpeg";
 const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe \
                       -format_whitelist mp3,aac,ogg,flac,matroska,mov,mpegts,wav,aiff";
-/// ffmpeg decodes a file's pictures while it opens the file. This option makes it skip those above 4096 x 4096 pixels.
-const PICTURE_LIMIT: &str = "-max_pixels 16777216";
+/// ffmpeg decodes a file's pictures while it opens the file. It skips those above 4096 x 4096 pixels.
+const FILE_INPUT_OPTIONS: &str = "-nostdin -protocol_whitelist file -max_pixels 16777216";
 /// The part of a file's size that ffmpeg may use as further memory, for the file's index.
 const INDEX_SHARE: u64 = 8;
 /// How long ffmpeg may take to exit after its output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How much of a [`FolderJob`]'s error output is reported.
+const ERRORS_BYTES_MAX: u64 = 1_024;
 
 /// The exit code with which ffmpeg obeys `SIGTERM` or `SIGINT`.
 const SIGNAL_EXIT_CODE: i32 = 255;
@@ -36,13 +46,10 @@ const SIGNAL_EXIT_CODE: i32 = 255;
 /// Why ffmpeg did not start, or did not succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum FfmpegError {
-    /// The program was not found.
     #[error("ffmpeg is not installed (apt install ffmpeg)")]
     NotInstalled,
-    /// The process could not be created.
     #[error("ffmpeg cannot be started: {0}")]
-    Start(std::io::Error),
-    /// The process has no pipes.
+    Start(io::Error),
     #[error("the pipes to ffmpeg's standard input and output are missing")]
     NoPipes,
     /// The process outlived its output.
@@ -139,8 +146,7 @@ impl Ffmpeg {
         options: &str,
         limits: FfmpegLimits,
     ) -> Result<(Self, ChildStdout), FfmpegError> {
-        let input =
-            format!("-nostdin -protocol_whitelist file {PICTURE_LIMIT} {input_options} -i file:/proc/self/fd/0");
+        let input = format!("{FILE_INPUT_OPTIONS} {input_options} -i file:/proc/self/fd/0");
         Self::spawn(&format!("{input} {options}"), Some((file, limits))).await
     }
 
@@ -201,6 +207,72 @@ impl Ffmpeg {
             ended => Err(FfmpegError::Failed(describe_exit(ended), self.last_line.get())),
         }
     }
+}
+
+/// A run of ffmpeg on files in a private folder, for output formats in which it must seek. It runs as the caller's user,
+/// who owns the folder. Paths are absolute.
+pub struct FolderJob<'a> {
+    pub folder: &'a Path,
+    pub input: JobInput<'a>,
+    /// The whitespace-separated options of the output.
+    pub options: &'a str,
+    pub output: JobOutput<'a>,
+    pub limits: FfmpegLimits,
+}
+
+pub enum JobInput<'a> {
+    File(&'a Path),
+    /// Raw audio, with the options that describe it.
+    Pipe(PipeReader, &'a str),
+}
+
+pub enum JobOutput<'a> {
+    /// An existing file is overwritten.
+    File(&'a Path),
+    Pipe(PipeWriter),
+}
+
+impl FolderJob<'_> {
+    /// Blocks until ffmpeg has exited.
+    ///
+    /// # Errors
+    /// ffmpeg is not installed, cannot be started, or failed.
+    pub fn run(self) -> Result<(), FfmpegError> {
+        let program = find(&ProgramMode::Auto, &[NAME]).ok_or(FfmpegError::NotInstalled)?;
+        let file_bytes = match self.input {
+            JobInput::File(path) => fs::metadata(path).map_err(FfmpegError::Start)?.len(),
+            JobInput::Pipe(..) => 0,
+        };
+        let mut command = confined_command(&program, &[], None, &self.limits.options(file_bytes)).into_std();
+        command.args(BASE_OPTIONS.split_whitespace());
+        match self.input {
+            JobInput::File(path) => command.args(FILE_INPUT_OPTIONS.split_whitespace()).arg("-i").arg(path),
+            JobInput::Pipe(pipe, options) => {
+                command.args(options.split_whitespace()).args(["-i", "pipe:0"]).stdin(pipe)
+            }
+        };
+        command.args(self.options.split_whitespace());
+        match self.output {
+            JobOutput::File(path) => command.arg("-y").arg(path).stdout(Stdio::null()),
+            JobOutput::Pipe(pipe) => command.arg("pipe:1").stdout(pipe),
+        };
+        let ended = Sandbox::new(&program).with_folder(self.folder).run(command, |mut child| {
+            let errors = child.stderr.take().map_or(Ok(String::new()), read_errors);
+            Ok((child.wait()?, errors?))
+        });
+        match ended.map_err(FfmpegError::Start)? {
+            (status, _) if status.success() => Ok(()),
+            (status, errors) => Err(FfmpegError::Failed(describe_exit(Ok(status)), errors)),
+        }
+    }
+}
+
+/// Reads to the end, so that ffmpeg never waits for the pipe, and returns the start.
+fn read_errors(mut pipe: impl Read) -> io::Result<String> {
+    let mut start = Vec::new();
+    pipe.by_ref().take(ERRORS_BYTES_MAX).read_to_end(&mut start)?;
+    io::copy(&mut pipe, &mut io::sink())?;
+    Ok(String::from_utf8_lossy(&start).trim().to_owned())
 }
 
 fn is_kill(signal: i32) -> bool {

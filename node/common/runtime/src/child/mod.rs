@@ -7,10 +7,9 @@ mod process;
 mod program;
 mod sandbox;
 
-pub use ffmpeg::{Ffmpeg, FfmpegError, FfmpegLimits};
+pub use ffmpeg::{Ffmpeg, FfmpegError, FfmpegLimits, FolderJob, JobInput, JobOutput};
 pub use log::{LastLine, log_output};
 pub use password::Password;
 pub use process::TERM_TIMEOUT;
 pub use process::{describe_exit, signal, spawn_with_parent_thread, terminate};
 pub use program::{ProgramMode, User, command, create_private_dir, find, user};
-pub use sandbox::Sandbox;

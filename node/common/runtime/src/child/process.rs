@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::Sandbox;
+use super::sandbox::Sandbox;
 
 /// How long a child may take to exit after SIGTERM. Icecast takes 0.75 s.
 pub const TERM_TIMEOUT: Duration = Duration::from_secs(3);

@@ -109,7 +109,7 @@ pub(super) fn is_snap(canonical_program: &Path) -> bool {
 
 /// The files that one run of a program may use, besides programs and libraries.
 #[derive(Debug)]
-pub struct Sandbox {
+pub(super) struct Sandbox {
     program: PathBuf,
     input: Option<File>,
     folder: Option<PathBuf>,
@@ -117,31 +117,37 @@ pub struct Sandbox {
 
 impl Sandbox {
     /// Allows no file. The program can still use the descriptors that it inherits.
-    #[must_use]
-    pub fn new(program: &Path) -> Self {
+    pub(super) fn new(program: &Path) -> Self {
         Self { program: program.to_owned(), input: None, folder: None }
     }
 
     /// Lets the program open this file for reading.
-    #[must_use]
-    pub fn with_input(self, input: File) -> Self {
+    pub(super) fn with_input(self, input: File) -> Self {
         Self { input: Some(input), ..self }
     }
 
     /// Lets the program read and write the files in this folder.
-    #[must_use]
-    pub fn with_folder(self, folder: &Path) -> Self {
+    pub(super) fn with_folder(self, folder: &Path) -> Self {
         Self { folder: Some(folder.to_owned()), ..self }
     }
 
-    /// Starts a confined program. Blocks.
-    ///
-    /// # Errors
-    /// The program cannot be confined or started.
-    pub fn spawn(self, command: &mut Command) -> io::Result<Child> {
-        Self::clear_environment(command);
+    /// Starts a confined program, and calls `wait` on the thread that started it. That thread must outlive the program,
+    /// because its end sends the parent-death signal. Blocks.
+    pub(super) fn run<T: Send>(
+        self,
+        mut command: Command,
+        wait: impl FnOnce(Child) -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        Self::clear_environment(&mut command);
+        let run = move || {
+            self.enter()?;
+            let child = command.spawn()?;
+            // The command holds the child's ends of its pipes.
+            drop(command);
+            wait(child)
+        };
         thread::scope(|scope| {
-            let start = thread::Builder::new().spawn_scoped(scope, || self.enter().and_then(|()| command.spawn()))?;
+            let start = thread::Builder::new().spawn_scoped(scope, run)?;
             start.join().map_err(|_| io::Error::other("the thread that starts the program has panicked"))?
         })
     }
@@ -204,7 +210,7 @@ mod tests {
     fn succeeds(sandbox: Sandbox, script: &str) -> bool {
         let mut command = Command::new("/bin/bash");
         command.args(["-c", script]).env("AUTORADIO_SECRET", "1").stdout(Stdio::null()).stderr(Stdio::null());
-        sandbox.spawn(&mut command).unwrap().wait().unwrap().success()
+        sandbox.run(command, |mut child| child.wait()).unwrap().success()
     }
 
     fn shell() -> Sandbox {
