@@ -148,10 +148,7 @@ impl Session {
 
     /// Changes a setting for all nodes. An empty value selects the default.
     pub(crate) async fn set_setting(&self, name: &str, value: &str) -> Result<Outcome, CliError> {
-        let typed = read_value(name, value)?;
-        // Nodes of earlier releases accept a duration only in its stored form. The node reports an invalid value.
-        let stored = autoradio_machine::Setting::from_name(name).and_then(|setting| setting.parse(&typed));
-        let request = SetSettingRequest { name: name.into(), value: stored.unwrap_or(typed) };
+        let request = SetSettingRequest { name: name.into(), value: read_value(name, value)? };
         let call = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
         let warning = Some(info.warning.clone()).filter(|warning| !warning.is_empty());

@@ -4,7 +4,7 @@ use autoradio_machine::ListWrite;
 use autoradio_proto::admin::{
     AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
     CreateLinkRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply, DeleteDjRequest, DeleteFileReply,
-    DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply, DjInfo, DjReply, EditDjRequest,
+    DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply, DjReply, EditDjRequest,
     ExplainRouteReply, ExplainRouteRequest, KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest,
     ListBansReply, ListBansRequest, ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply,
     ListListenersRequest, ListMountsReply, ListSettingsReply, ListSettingsRequest, PutFileReply, PutFileRequest,
@@ -60,10 +60,8 @@ impl admin_server::Admin for MockDaemon {
         Ok(Response::new(SetDrainedReply {}))
     }
 
-    /// Drops the slots, as a release without them does.
-    async fn create_dj(&self, request: Request<CreateDjRequest>) -> RpcResult<DjReply> {
-        let dj = request.into_inner().dj.map(|dj| DjInfo { slots: Vec::new(), ..dj });
-        Ok(Response::new(DjReply { dj, mount: Some(MountInfo::default()), password: "secret".into() }))
+    async fn create_dj(&self, _: Request<CreateDjRequest>) -> RpcResult<DjReply> {
+        Err(Status::unimplemented(""))
     }
 
     async fn edit_dj(&self, _: Request<EditDjRequest>) -> RpcResult<DjReply> {
@@ -75,7 +73,7 @@ impl admin_server::Admin for MockDaemon {
     }
 
     async fn delete_dj(&self, _: Request<DeleteDjRequest>) -> RpcResult<DeleteDjReply> {
-        Ok(Response::new(DeleteDjReply::default()))
+        Err(Status::unimplemented(""))
     }
 
     async fn take_over(&self, _: Request<TakeOverRequest>) -> RpcResult<TakeOverReply> {
@@ -193,16 +191,6 @@ async fn json_output_escapes_control_characters() {
     let create = Command::CreateMount { name: "/a".into(), username: "source".into(), settings: Settings::default() };
     let created = session.run(&create).await.unwrap();
     assert!(created.text.contains("secret"), "{}", created.text);
-    remove_socket(&session);
-}
-
-#[tokio::test]
-async fn dj_is_not_kept_if_the_node_ignores_their_slots() {
-    let session = with_daemon("slots", Output::Table);
-    let line = ["radioctl", "dj", "create", "/a", "anna", "--slot", "Tue 20:00-22:00"];
-    let command = <crate::args::Args as clap::Parser>::parse_from(line).command;
-    let error = session.run(&command).await.unwrap_err();
-    assert!(error.to_string().contains("the DJ was deleted again"), "{error}");
     remove_socket(&session);
 }
 

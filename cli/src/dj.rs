@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use autoradio_machine::Slot;
 use autoradio_proto::admin::{
     CreateDjRequest, DeleteDjRequest, DjInfo, DjSettings, EditDjRequest, KickSourceRequest, ListDjsRequest,
     TakeOverRequest,
@@ -86,12 +85,6 @@ pub(crate) enum DjCommand {
     },
 }
 
-/// The settings, with the slots in their stored spelling, which nodes of every release read alike.
-fn with_stored_slots(settings: DjSettings) -> Result<DjSettings, CliError> {
-    let slots = Slot::parse_all(&settings.slots).map_err(|error| CliError::Usage(error.to_string()))?;
-    Ok(DjSettings { slots: slots.into_iter().map(String::from).collect(), ..settings })
-}
-
 /// Subcommands of `source`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SourceCommand {
@@ -155,13 +148,14 @@ impl Session {
     pub(crate) async fn dj(&self, command: &DjCommand) -> Result<Outcome, CliError> {
         match command {
             DjCommand::Create { mount, name, settings } => {
-                let settings = with_stored_slots(settings.resolve(self).await?)?;
+                let settings = settings.resolve(self).await?;
                 self.create_dj(mount, DjInfo::new(name.clone(), settings)).await
             }
             DjCommand::Edit { mount, name, settings, clear } => {
                 settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
-                let settings = with_stored_slots(settings.resolve(self).await?)?;
-                self.edit_dj(EditDjRequest::new(mount.clone(), name.clone(), settings, clear.to_wire())).await
+                let settings = Some(settings.resolve(self).await?);
+                self.edit_dj(EditDjRequest { mount: mount.clone(), name: name.clone(), settings, clear: clear.names() })
+                    .await
             }
             DjCommand::List { mount } => {
                 let request = ListDjsRequest { mount: mount.clone() };
@@ -190,18 +184,12 @@ impl Session {
     }
 
     async fn create_dj(&self, mount: &str, dj: DjInfo) -> Result<Outcome, CliError> {
-        let (what, has_slots) = (format!("dj create {mount} {}", dj.name), !dj.slots.is_empty());
+        let what = format!("dj create {mount} {}", dj.name);
         let request = CreateDjRequest { mount: mount.into(), dj: Some(dj) };
         let call = async |mut admin: Admin| admin.create_dj(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         let lacks = |lacks| CliError::Incomplete { what: what.clone(), lacks };
         let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the DJ"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
-        if has_slots && dj.slots.is_empty() {
-            // An earlier release ignores the slots, and has created a DJ who may send at any time.
-            let request = DeleteDjRequest { mount: mount.name, name: dj.name };
-            self.call(&what, Effect::Changes, async |mut admin: Admin| admin.delete_dj(request).await).await?;
-            return Err(lacks("the slots, so the DJ was deleted again"));
-        }
         let note = self.time_zone_note(std::slice::from_ref(&dj)).await;
         let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
         Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password) + &note, to_json))

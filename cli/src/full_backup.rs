@@ -17,7 +17,6 @@ use autoradio_runtime::object_folder::{CHUNK_BYTES, ObjectFolder};
 use bytes::Bytes;
 use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
 
 use crate::{
     calendar::Calendar,
@@ -196,7 +195,7 @@ impl Session {
         }
     }
 
-    /// `None` for the whole of the newest run, which a daemon of any release can restore.
+    /// `None` for the whole of the newest run.
     async fn selection(&self, choice: &RestoreChoice) -> Result<Option<Selection>, CliError> {
         let run = match choice.at.as_deref().map(|text| (text, text.trim().parse())) {
             None => None,
@@ -244,7 +243,7 @@ impl Session {
         let mut messages =
             self.call_keep(what, self.timeout, async |mut keep: Keep| keep.transfer(input).await).await?;
         loop {
-            let request = match next_message(&mut messages, what).await.map_err(explain_earlier_daemon)?.message {
+            let request = match next_message(&mut messages, what).await?.message {
                 Some(Message::Result(result)) => return Ok(result),
                 Some(Message::Progress(step)) => {
                     progress::step(&bar, step);
@@ -274,17 +273,6 @@ impl Session {
         let exit = if result.problems.is_empty() { Exit::Ok } else { Exit::Failed };
         let to_json = || json::Transfer::new(&start.place, result.clone());
         Outcome { exit, ..self.format_outcome(|| render::transferred(start, result, self.style), to_json) }
-    }
-}
-
-/// A daemon of an earlier release does not know the first message of a request that has a selection.
-fn explain_earlier_daemon(error: CliError) -> CliError {
-    match error {
-        CliError::Rejected { what, status } if status.message() == "the first message must describe the backup" => {
-            let reason = "this node's daemon is of an earlier release, which cannot choose runs or items; upgrade and restart it";
-            CliError::Rejected { what, status: Status::failed_precondition(reason) }
-        }
-        other => other,
     }
 }
 

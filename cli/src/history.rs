@@ -61,8 +61,7 @@ impl Session {
         Ok((client, Calendar::of_cluster(&reply)?))
     }
 
-    /// Parses the time of a DJ or a ban. Only a local time needs the cluster's time zone, which earlier releases cannot
-    /// report.
+    /// Parses the time of a DJ or a ban. Only a local time needs the cluster's time zone.
     pub(crate) async fn future_ms(&self, text: Option<&str>) -> Result<Option<u64>, CliError> {
         let Some(text) = text else { return Ok(None) };
         let calendar =

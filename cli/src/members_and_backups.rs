@@ -21,7 +21,7 @@ use tokio::{
     time::{Instant, sleep, timeout, timeout_at},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Response, Status, Streaming, transport::Channel};
+use tonic::{Response, Status, Streaming, transport::Channel};
 
 use crate::{
     command::{Outcome, RESPONSE_BYTES_MAX, Session, rpc_error},
@@ -111,20 +111,7 @@ impl Session {
         const WHAT: &str = "node leave";
         let bar = progress::spinner(WHAT);
         let call = async |mut keep: Keep| keep.leave_with_progress(request).await;
-        let mut messages = match self.call_keep(WHAT, self.timeout, call).await {
-            // A daemon of an earlier release hands nothing over.
-            Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
-                if !request.discard_data {
-                    let status = Status::failed_precondition(
-                        "this node's daemon is of an earlier release, which cannot hand over its history and recordings; \
-                         upgrade and restart it, or add --discard-data",
-                    );
-                    return Err(rpc_error(WHAT.into(), Effect::Changes, status));
-                }
-                return self.call_keep(WHAT, self.timeout, async |mut keep: Keep| keep.leave(request).await).await;
-            }
-            messages => messages?,
-        };
+        let mut messages = self.call_keep(WHAT, self.timeout, call).await?;
         loop {
             match next_message(&mut messages, WHAT).await?.message {
                 Some(leave_output::Message::Reply(reply)) => return Ok(reply),
@@ -159,15 +146,9 @@ impl Session {
 
     async fn recover(&self, request: RecoverRequest) -> Result<RecoverReply, CliError> {
         const WHAT: &str = "raft recover";
-        let (bar, first) = (progress::spinner(WHAT), request.clone());
-        let call = async |mut keep: Keep| keep.recover_with_progress(first).await;
-        let mut messages = match self.call_keep(WHAT, CLUSTER_START_TIMEOUT, call).await {
-            Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
-                let call = async |mut keep: Keep| keep.recover(request).await;
-                return self.call_keep(WHAT, CLUSTER_START_TIMEOUT, call).await;
-            }
-            messages => messages?,
-        };
+        let bar = progress::spinner(WHAT);
+        let call = async |mut keep: Keep| keep.recover_with_progress(request).await;
+        let mut messages = self.call_keep(WHAT, CLUSTER_START_TIMEOUT, call).await?;
         loop {
             match next_message(&mut messages, WHAT).await?.message {
                 Some(recover_output::Message::Reply(reply)) => return Ok(reply),

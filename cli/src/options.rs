@@ -116,11 +116,6 @@ impl<M> Clear<M> {
     pub(crate) fn names(&self) -> Vec<String> {
         self.settings.iter().map(|setting| setting.name.into()).collect()
     }
-
-    /// The names that every release accepts for a show or a DJ: the field, or for a moment the option.
-    pub(crate) fn to_wire(&self) -> Vec<String> {
-        self.settings.iter().map(|it| if matches!(it.kind, Kind::Time) { it.name } else { it.field }.into()).collect()
-    }
 }
 
 impl<M: Message> Args for Clear<M> {

@@ -117,7 +117,7 @@ impl Session {
                     return Err(CliError::Usage("give the name of the show to change".into()));
                 }
                 settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
-                let (settings, clear) = (settings.resolve(self).await?, clear.to_wire());
+                let (settings, clear) = (settings.resolve(self).await?, clear.names());
                 let request =
                     PutShowRequest { mount: mount.clone(), show: show.clone(), settings: Some(settings), clear };
                 self.put_show(format!("show edit {mount} {show}"), request).await

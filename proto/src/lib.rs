@@ -43,20 +43,6 @@ pub mod admin {
         }
     }
 
-    impl EditDjRequest {
-        /// A request that nodes of every release understand.
-        pub fn new(mount: String, name: String, settings: DjSettings, clear: Vec<String>) -> Self {
-            let DjSettings { slots, priority, from_ms, until_ms, .. } = settings.clone();
-            Self { mount, name, priority, from_ms, until_ms, slots, clear, settings: Some(settings) }
-        }
-
-        /// The settings, also from a message of an earlier release.
-        pub fn to_settings(&self) -> DjSettings {
-            let Self { slots, priority, from_ms, until_ms, settings, .. } = self.clone();
-            settings.unwrap_or(DjSettings { slots, priority, from_ms, until_ms, ..DjSettings::default() })
-        }
-    }
-
     /// Maximum number of mounts in an [`ApplyMountsRequest`]: five times the 10,000 that a cluster is tested with.
     pub const APPLY_MOUNTS_MAX: usize = 50_000;
 

@@ -160,12 +160,6 @@ impl Changes {
     }
 }
 
-/// Whether a node of release 1.0.0 knows all the fields. It would ignore the others, and report success.
-fn is_known_to_old_nodes(edit: &TrackEdit) -> bool {
-    let TrackEdit { artist, title, album, label, isrc, path, .. } = edit.clone();
-    *edit == TrackEdit { artist, title, album, label, isrc, path, ..TrackEdit::default() }
-}
-
 impl Session {
     pub(super) async fn edit_tracks(&self, EditArgs { selection, changes }: &EditArgs) -> Result<Outcome, CliError> {
         let (edit, picture) = (changes.to_wire()?, changes.picture()?);
@@ -175,9 +169,9 @@ impl Session {
         }
         let what = single.map_or_else(|| "library edit".into(), |track| format!("library edit {track}"));
         let mut reply = EditTracksReply::default();
-        if let Some(track) =
-            single.filter(|_| selection.mount.is_none() && picture.is_none() && is_known_to_old_nodes(&edit))
-        {
+        // Only `EditTrack` lets a track take a path that another track has.
+        let is_move = edit.path.is_some() && edit.mount.is_none();
+        if let Some(track) = single.filter(|_| is_move && selection.mount.is_none() && picture.is_none()) {
             let request = EditTrackRequest { track: track.clone(), edit: Some(edit) };
             let call = async |mut library: Library| library.edit_track(request).await;
             reply.tracks.push(self.call(&what, Effect::Changes, call).await?);
@@ -261,8 +255,6 @@ mod tests {
             ..TrackEdit::default()
         };
         assert_eq!(edit("a b --year= --segue 3:01.5 --gain -2.5dB --clear start,cover --share"), Some(expected));
-        assert!(is_known_to_old_nodes(&edit("a --artist Ann --path b").unwrap()));
-        assert!(!is_known_to_old_nodes(&edit("a --artist Ann --genre Jazz").unwrap()));
     }
 
     #[test]

@@ -15,7 +15,6 @@ use autoradio_proto::admin::{
 use autoradio_text::unicode;
 use indicatif::ProgressBar;
 use tokio::time::{Instant, sleep};
-use tonic::Code;
 
 use self::transfer::{CHUNK_TIMEOUT, Transfer, TransferError};
 use super::{
@@ -71,7 +70,6 @@ impl Session {
             let ids = BTreeSet::from_iter(tracks.map(|track| track.id.clone()));
             match self.check_copies(Vec::from_iter(ids), wait.unwrap_or_default()).await {
                 Ok(copies) => summary.copies = Some(copies),
-                Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented && wait.is_none() => {}
                 Err(error) => self.warn(&[error.to_string()])?,
             }
         }

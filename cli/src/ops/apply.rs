@@ -3,17 +3,16 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use autoradio_proto::admin::{
-    APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, ListSettingsRequest, MountChange, MountSettings,
-    SettingChange,
+    APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, MountSettings, SettingChange,
 };
 use autoradio_text::size;
 use prost::Message;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{Ops, mounts_file, old_node};
+use super::{Ops, mounts_file};
 use crate::{
-    command::{Admin, Outcome, RESPONSE_BYTES_MAX, Session},
+    command::{Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     exit::Exit,
     input, render,
@@ -34,25 +33,9 @@ impl Session {
             return Err(invalid_file(file)("the file defines no mounts, so --prune would delete them all".into()));
         }
         let known_settings = autoradio_settings::clearable::<MountSettings>().map(|it| it.name.into()).collect();
-        let mut request = ApplyMountsRequest { known_settings, prune, dry_run, ..wanted };
+        let request = ApplyMountsRequest { known_settings, prune, dry_run, ..wanted };
         check_size("apply", &request)?;
-        let deadline = Instant::now() + self.timeout;
-        let connection = self.connect(deadline).await?;
-        let mut admin = Admin::new(connection.clone());
-        let listed =
-            self.await_response("apply", Effect::Reads, deadline, admin.list_settings(ListSettingsRequest {})).await?;
-        if old_node::is_old(&listed.settings) {
-            restrict_to_old_settings(&mut request)?;
-        }
-        let has_parts = request.mounts.iter().any(|mount| mount.djs.is_some() || mount.shows.is_some());
-        let has_lists = request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some();
-        if has_parts || has_lists || request.aliases.is_some() {
-            let probe = ApplyMountsRequest { dry_run: true, ..ApplyMountsRequest::default() };
-            if !self.apply_mounts("apply", Ops::new(connection.clone()), probe).await?.applies_all_kinds {
-                let what = "the file has DJs, shows, playlists, downloads, alerts or aliases";
-                return Err(CliError::Usage(format!("apply: {what}, but {}; nothing was changed", old_node::ADVICE)));
-            }
-        }
+        let connection = self.connect(Instant::now() + self.timeout).await?;
         let reply = self.apply_mounts("apply", Ops::new(connection), request).await?;
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
         let (to_text, to_json) =
@@ -72,15 +55,6 @@ impl Session {
         let mut ops = ops.max_decoding_message_size(RESPONSE_BYTES_MAX);
         session.await_response(command, effect, Instant::now() + session.timeout, ops.apply_mounts(request)).await
     }
-}
-
-fn restrict_to_old_settings(request: &mut ApplyMountsRequest) -> Result<(), CliError> {
-    request.known_settings.retain(|name| old_node::knows(name));
-    let unknown =
-        request.mounts.iter().find_map(|it| Some((&it.name, old_node::unknown_setting(it.settings.as_ref()?)?)));
-    unknown.map_or(Ok(()), |(mount, setting)| {
-        Err(CliError::Usage(format!("apply: {mount} uses {setting}, but {}; nothing was changed", old_node::ADVICE)))
-    })
 }
 
 pub(super) fn check_size(command: &str, request: &ApplyMountsRequest) -> Result<(), CliError> {

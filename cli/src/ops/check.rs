@@ -105,13 +105,16 @@ fn evaluate(reply: &StatusReply, mounts: &[String]) -> (State, String, String) {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::Playing;
+
     use super::*;
 
     #[test]
     fn worst_state_sets_the_nagios_exit_code() {
         let code = |health: &str, origin: &str, fallback: &str| {
-            let mount =
-                MountInfo { name: "/a".into(), origin: origin.into(), fallback: fallback.into(), ..Default::default() };
+            let playing = Some(Playing { impaired: !fallback.is_empty(), ..Playing::default() });
+            let (origin, fallback) = (origin.into(), fallback.into());
+            let mount = MountInfo { name: "/a".into(), origin, fallback, playing, ..Default::default() };
             let reply = StatusReply { health: health.into(), mounts: vec![mount], ..Default::default() };
             evaluate(&reply, &["/a".into()]).0.label_and_exit().1 as u8
         };

@@ -55,18 +55,9 @@ impl Session {
         let (hook, done) = match command {
             HookCommand::Add { event, url, mount, method } => {
                 let (event, url, method) = (event.clone(), read_url(url)?, method.clone().unwrap_or_default());
-                let needs_new_node = mount.is_some() || method == "get" || has_placeholder(&url);
                 let wanted = HookInfo { event, url, method, mount: mount.clone(), ..HookInfo::default() };
                 let call = async |mut ops: Ops| ops.add_hook(wanted).await;
-                let hook = self.call("hook add", Effect::Changes, call).await?;
-                if hook.method.is_empty() && needs_new_node {
-                    return Err(CliError::Usage(format!(
-                        "the node runs an earlier release, and has added hook {} without placeholders, --mount and \
-                         --method; delete the hook, and upgrade the node",
-                        hook.id
-                    )));
-                }
-                (hook, "added")
+                (self.call("hook add", Effect::Changes, call).await?, "added")
             }
             &HookCommand::Test { id } => {
                 let call = async |mut ops: Ops| ops.test_hook(TestHookRequest { id }).await;
@@ -87,10 +78,6 @@ impl Session {
         let to_text = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
         Ok(self.format_outcome(to_text, || json!({"hook": hook})))
     }
-}
-
-fn has_placeholder(url: &str) -> bool {
-    url.split('{').skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_lowercase()))
 }
 
 /// Fails if a test could not be delivered.

@@ -9,7 +9,6 @@ mod export;
 mod hook;
 mod import;
 mod mounts_file;
-mod old_node;
 mod report;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};

@@ -35,6 +35,7 @@ pub(crate) fn mount(name: &str) -> MountInfo {
         listen_urls: vec![url.clone()],
         source_url: url,
         node_url: format!("http://192.0.2.1{name}"),
+        playing: Some(Playing { kind: "nothing".into(), ..Playing::default() }),
         ..MountInfo::default()
     }
 }
@@ -74,6 +75,7 @@ pub(crate) fn healthy() -> StatusReply {
         codec: "mp3".into(),
         bitrate_bits_per_s: 128_000,
         listeners: 104,
+        playing: Some(Playing { kind: "source".into(), ..Playing::default() }),
         ..mount("/talk.mp3")
     };
     StatusReply {

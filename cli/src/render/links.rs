@@ -9,7 +9,7 @@ use super::{
 use crate::sanitize;
 
 /// Shows each node's round-trip time, packet loss and lag, followed by the links that are too slow for their streams.
-/// Empty if there are no measurements, as with a single node or an older daemon.
+/// Empty if there are no measurements, as with a single node.
 pub(super) fn links(nodes: &[NodeInfo], style: OutputStyle) -> String {
     if nodes.iter().all(|node| node.rtt_ms.is_none()) {
         return String::new();

@@ -151,11 +151,7 @@ fn headline(reply: &StatusReply, style: OutputStyle) -> String {
 
 /// Describes how many voter failures the cluster can survive.
 pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
-    let without_majority = match reply.without_majority.as_str() {
-        // Use a default, because older nodes do not send this sentence.
-        "" => "Running streams continue; new sources and configuration changes are rejected.".into(),
-        sentence => sanitize::line(sentence),
-    };
+    let without_majority = sanitize::line(&reply.without_majority);
     if !reply.quorum {
         return format!("No majority. {without_majority}");
     }
@@ -184,7 +180,7 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     }
 }
 
-/// One line on the copies of the data outside Raft and on the last backup. Earlier releases report neither.
+/// One line on the copies of the data outside Raft and on the last backup.
 fn stored_data(reply: &StatusReply, style: OutputStyle) -> String {
     if reply.data.is_empty() {
         return String::new();

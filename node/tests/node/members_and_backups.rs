@@ -9,7 +9,8 @@ use autoradio_node::{
 use autoradio_proto::{
     admin::{StateRequest, setup_client::SetupClient},
     keep::{
-        BackupRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeRequest, RestoreReply, keep_client::KeepClient,
+        BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest,
+        RestoreReply, keep_client::KeepClient, leave_output, recover_output,
     },
 };
 use autoradio_runtime::watched::WatchExt;
@@ -56,6 +57,26 @@ impl Daemons {
 
     fn keep(&self, index: usize) -> KeepClient<Channel> {
         KeepClient::new(by_socket(&self.configs[index]))
+    }
+
+    async fn leave(&self, index: usize) -> Result<RemoveNodeReply, Status> {
+        let mut messages = self.keep(index).leave_with_progress(LeaveRequest::default()).await?.into_inner();
+        loop {
+            let output = messages.message().await?.expect("the last message has the reply");
+            if let Some(leave_output::Message::Reply(reply)) = output.message {
+                return Ok(reply);
+            }
+        }
+    }
+
+    async fn recover(&self, index: usize, request: RecoverRequest) -> Result<RecoverReply, Status> {
+        let mut messages = self.keep(index).recover_with_progress(request).await?.into_inner();
+        loop {
+            let output = messages.message().await?.expect("the last message has the reply");
+            if let Some(recover_output::Message::Reply(reply)) = output.message {
+                return Ok(reply);
+            }
+        }
     }
 
     fn context(&self, index: usize) -> autoradio_node::context::Context {
@@ -153,7 +174,7 @@ async fn cluster_continues_after_the_leader_leaves() {
         (0..3).find(leads).filter(|index| all.context(*index).raft.status().voters.len() == 3)
     })
     .await;
-    let left = all.keep(leader).leave(LeaveRequest::default()).await.unwrap().into_inner();
+    let left = all.leave(leader).await.unwrap();
     assert_eq!(left.voters_left, 2);
     all.stops(leader).await;
     let other = (leader + 1) % 3;
@@ -242,21 +263,19 @@ async fn ten_thousand_mounts_are_applied_in_one_request() {
 async fn last_node_recovers_into_a_new_cluster_with_its_data() {
     let mut all = Daemons::start(3).await;
     put(&all.context(0), "kept", "1").await;
-    let needless = all.keep(0).recover(RecoverRequest::default()).await.unwrap_err();
+    let needless = all.recover(0, RecoverRequest::default()).await.unwrap_err();
     assert!(needless.message().contains("the cluster has a majority"), "{needless}");
     eventually("the last node has it", async || get(&all.context(2), "kept")).await;
     all.stop(0).await;
     all.stop(1).await;
-    let preview = eventually("the majority is lost", async || {
-        all.keep(2).recover(RecoverRequest::default()).await.ok().map(tonic::Response::into_inner)
-    })
-    .await;
+    let preview =
+        eventually("the majority is lost", async || all.recover(2, RecoverRequest::default()).await.ok()).await;
     assert!(!preview.done && preview.voters.len() == 3, "{preview:?}");
-    let wrong = all.keep(2).recover(RecoverRequest { confirm: "beef".into(), discard_data: false }).await.unwrap_err();
+    let wrong = all.recover(2, RecoverRequest { confirm: "beef".into(), discard_data: false }).await.unwrap_err();
     assert_eq!(wrong.code(), Code::InvalidArgument);
     let confirm =
         RecoverRequest { confirm: preview.cluster_id.clone(), discard_data: !preview.missing_data.is_empty() };
-    let done = all.keep(2).recover(confirm).await.unwrap().into_inner();
+    let done = all.recover(2, confirm).await.unwrap();
     assert!(done.done && done.new_cluster_id != preview.cluster_id, "{done:?}");
     let context = all.context(2);
     assert_eq!(get(&context, "kept").as_deref(), Some("1"));

@@ -30,10 +30,7 @@ use crate::{
     error::{CliError, Effect},
     exit::Exit,
     input,
-    ops::{
-        Ops, apply,
-        old_node::{self, ADVICE as OLD_NODE},
-    },
+    ops::{Ops, apply},
     render::{self, ImportReport},
 };
 
@@ -51,15 +48,8 @@ impl Session {
         let plan = Plan::read(&bytes, folder, more, except).map_err(apply::invalid_file(file))?;
         let connection = self.connect(Instant::now() + self.timeout).await?;
         let report = ImportReport { source: "Icecast", dry_run, ..ImportReport::default() };
-        let mut import = Import {
-            session: self,
-            connection,
-            plan,
-            report,
-            existing: BTreeMap::new(),
-            settings: BTreeMap::new(),
-            is_node_old: false,
-        };
+        let mut import =
+            Import { session: self, connection, plan, report, existing: BTreeMap::new(), settings: BTreeMap::new() };
         Box::pin(import.run()).await?;
         let report = import.into_report();
         let exit = if report.reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
@@ -69,7 +59,6 @@ impl Session {
 
 struct Import<'a> {
     session: &'a Session,
-    /// One connection for all mount requests, so that they reach the node whose version was checked.
     connection: Connection,
     plan: Plan,
     report: ImportReport,
@@ -77,7 +66,6 @@ struct Import<'a> {
     existing: BTreeMap<String, MountSettings>,
     /// The cluster settings by name.
     settings: BTreeMap<String, String>,
-    is_node_old: bool,
 }
 
 impl Import<'_> {
@@ -115,7 +103,6 @@ impl Import<'_> {
 
     async fn read_cluster(&mut self) -> Result<(), CliError> {
         let settings = self.wait(Effect::Reads, self.admin().list_settings(ListSettingsRequest {})).await?.settings;
-        self.is_node_old = old_node::is_old(&settings);
         self.settings = settings.into_iter().map(|it| (it.name, it.value)).collect();
         let mounts = self.wait(Effect::Reads, self.admin().list_mounts(ListMountsRequest {})).await?.mounts;
         self.existing = mounts.into_iter().map(|it| (it.name, it.settings.unwrap_or_default())).collect();
@@ -133,15 +120,6 @@ impl Import<'_> {
     /// Removes the mounts that the cluster would reject from the import. The dry run is repeated, because each run
     /// reports only one such mount.
     async fn reject_unusable_mounts(&mut self) -> Result<(), CliError> {
-        if self.is_node_old {
-            let needs_upgrade = |it: &mut PlannedMount| {
-                (old_node::unknown_setting(&it.settings).is_some() || it.intro.is_some())
-                    && !self.existing.contains_key(&it.name)
-            };
-            for mount in self.plan.mounts.extract_if(.., needs_upgrade).collect::<Vec<_>>() {
-                self.plan.leave_out(&mount.name, mount.line, OLD_NODE);
-            }
-        }
         loop {
             let available = self.plan.mounts.iter().map(|it| &it.name).chain(self.existing.keys()).cloned().collect();
             mount::drop_missing_fallbacks(&mut self.plan.mounts, &available);
@@ -172,10 +150,6 @@ impl Import<'_> {
     async fn add_bans(&mut self) -> Result<(), CliError> {
         let mut missing = std::mem::take(&mut self.plan.bans);
         if missing.is_empty() {
-            return Ok(());
-        }
-        if self.is_node_old {
-            self.plan.remarks.notes.push(format!("<deny-ip> is not imported: {OLD_NODE}."));
             return Ok(());
         }
         let stored = self.wait(Effect::Reads, self.admin().list_bans(ListBansRequest {})).await?.bans;
@@ -311,7 +285,6 @@ impl Import<'_> {
     /// Changes a cluster setting. The inner error is the reason why the value is rejected.
     async fn set(&mut self, setting: Setting, value: &str) -> Result<Result<(), String>, CliError> {
         let value = match setting.parse(value) {
-            Ok(_) if self.is_node_old => return Ok(Err(OLD_NODE.into())),
             Ok(value) => value,
             Err(error) => return Ok(Err(error.to_string())),
         };

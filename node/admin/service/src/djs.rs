@@ -46,11 +46,12 @@ pub(super) async fn edit(
     edit: &EditDjRequest,
     expected: &IfMatch,
 ) -> Result<(DjInfo, Mount), Status> {
+    let settings = edit.settings.clone().unwrap_or_default();
     let mount = mounts::try_change(raft, asker, name, |mount| {
         let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
         expected.check(&ETag::of_dj(&describe(mount, &edit.name, dj, false)))?;
         let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
-        *dj = changed(dj.clone(), &edit.to_settings(), &edit.clear).map_err(failure::invalid)?;
+        *dj = changed(dj.clone(), &settings, &edit.clear).map_err(failure::invalid)?;
         Ok(())
     });
     let mount = mount.await?;

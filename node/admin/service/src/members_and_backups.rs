@@ -13,8 +13,8 @@ use autoradio_proto::{
     failure,
     keep::{
         BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverOutput,
-        RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest,
-        RestoreReply, TransferInput, TransferOutput,
+        RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest, RestoreReply,
+        TransferInput, TransferOutput,
         keep_server::{Keep, KeepServer},
         leave_output, recover_output,
     },
@@ -180,11 +180,6 @@ impl Keep for KeepService {
         remove_at_once(&context, &asker, id, request.get_ref().discard_data).await.map(Response::new)
     }
 
-    async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {
-        let (asker, context, discard) = (Requester::of(&request), self.node.context()?, request.get_ref().discard_data);
-        leave(&context, &asker, discard, &Progress::default()).await.map(Response::new)
-    }
-
     async fn leave_with_progress(
         &self,
         request: Request<LeaveRequest>,
@@ -232,11 +227,6 @@ impl Keep for KeepService {
         self.daemon.check_no_node()?;
         let state = parse_store(upload.finish().await?).await.map_err(from_backup)?;
         Ok(Response::new(create_cluster(&*self.daemon, state).await?))
-    }
-
-    async fn recover(&self, request: Request<RecoverRequest>) -> Result<Response<RecoverReply>, Status> {
-        let (context, progress) = (self.node.context()?, Progress::default());
-        Box::pin(recovery::recover(context, &*self.daemon, request.into_inner(), &progress)).await.map(Response::new)
     }
 
     async fn recover_with_progress(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::MountName;
 use autoradio_placement::failover::fallback::has_waiting_source;
-use autoradio_proto::admin::{CreateDjRequest, DjInfo, EditDjRequest};
+use autoradio_proto::admin::{CreateDjRequest, DjInfo, DjSettings, EditDjRequest};
 use jiff::{Timestamp, tz::TimeZone};
 use tokio::task::JoinHandle;
 use tonic::Code;
@@ -27,6 +27,10 @@ async fn edit(context: &Context, name: &str, changes: EditDjRequest) -> Result<D
     let request = EditDjRequest { mount: "/live".into(), name: name.into(), ..changes };
     let reply = admin(context).await.edit_dj(request).await.map_err(|status| status.code())?;
     Ok(reply.into_inner().dj.expect("the reply has the DJ"))
+}
+
+fn change(settings: DjSettings) -> EditDjRequest {
+    EditDjRequest { settings: Some(settings), ..EditDjRequest::default() }
 }
 
 /// Sends frames that end in `mark` in real time. The task ends when the node closes the connection.
@@ -56,12 +60,12 @@ async fn early_dj_waits_and_replaces_a_source_of_equal_priority_for_the_slot() {
     let (mut heard, _) = listener(context, "/live", "").await;
     assert!(!read_to(&mut heard, "studio;").await.contains("anna;"));
     let start_ms = now_ms() + 300;
-    edit(context, "anna", EditDjRequest { from_ms: Some(start_ms), ..Default::default() }).await.unwrap();
+    edit(context, "anna", change(DjSettings { from_ms: Some(start_ms), ..Default::default() })).await.unwrap();
     assert!(read_to(&mut heard, "anna;").await.ends_with("anna;"));
     assert!(now_ms() >= start_ms);
     wait_for_page(context, &studio, "/status.json", "Opening").await;
 
-    edit(context, "anna", EditDjRequest { until_ms: Some(now_ms()), ..Default::default() }).await.unwrap();
+    edit(context, "anna", change(DjSettings { until_ms: Some(now_ms()), ..Default::default() })).await.unwrap();
     timeout(TIMEOUT, anna).await.expect("the DJ is disconnected").unwrap();
     assert!(read_to(&mut heard, "studio;").await.ends_with("studio;"));
     assert!(!automation.is_finished(), "the replaced source stays connected");
@@ -80,8 +84,9 @@ async fn edit_changes_the_slots_and_keeps_the_password() {
     let response = round_trip(context, &put).await;
     assert!(response.contains(" 403 Outside your time slot") && response.contains(" 22:00 (UTC)"), "{response}");
 
-    let slots =
-        |texts: &[&str]| EditDjRequest { slots: texts.iter().map(|it| (*it).into()).collect(), ..Default::default() };
+    let slots = |texts: &[&str]| {
+        change(DjSettings { slots: texts.iter().map(|it| (*it).into()).collect(), ..Default::default() })
+    };
     let clear = |what: &str, edit| EditDjRequest { clear: vec![what.into()], ..edit };
     let edited = edit(context, "anna", slots(&["sunday 11pm-1am", "Tue 20-22"])).await.unwrap();
     assert_eq!(edited.slots, ["Tue 20:00-22:00", "Sun 23:00-01:00"]);
@@ -90,14 +95,13 @@ async fn edit_changes_the_slots_and_keeps_the_password() {
         slots(&["daily 1-2", "daily 3-4", "daily 5-6", "daily 7-8", "Mon 9-10"]),
         clear("slots", slots(&["Tue 20-22"])),
         clear("password", slots(&[])),
-        EditDjRequest { priority: Some(101), ..Default::default() },
+        change(DjSettings { priority: Some(101), ..Default::default() }),
     ] {
         assert_eq!(edit(context, "anna", invalid).await, Err(Code::InvalidArgument));
     }
     assert_eq!(edit(context, "ben", slots(&["Tue 20-22"])).await, Err(Code::NotFound));
-    let raised = edit(context, "anna", EditDjRequest { priority: Some(5), ..Default::default() }).await;
-    let settings =
-        edited.settings.clone().map(|settings| autoradio_proto::admin::DjSettings { priority: Some(5), ..settings });
+    let raised = edit(context, "anna", change(DjSettings { priority: Some(5), ..Default::default() })).await;
+    let settings = edited.settings.clone().map(|settings| DjSettings { priority: Some(5), ..settings });
     assert_eq!(raised, Ok(DjInfo { priority: 5, settings, ..edited }));
     assert!(edit(context, "anna", clear("slots", slots(&[]))).await.unwrap().slots.is_empty());
     source(context, &login, "/live", "").await;

@@ -164,8 +164,8 @@ async fn edit_dj(
         clear.push("slots".into());
     }
     settings.retain(|_, value| !value.is_null());
-    let request =
-        EditDjRequest::new(mount.name(), dj.name, durations::settings(settings.into())?.unwrap_or_default(), clear);
+    let settings = durations::settings(settings.into())?;
+    let request = EditDjRequest { mount: mount.name(), name: dj.name, settings, clear };
     let reply = api.admin.edit_dj(editor.request(request)).await?.into_inner();
     Ok(Dj::new(mount.name(), reply.dj.unwrap_or_default()).with_etag())
 }
