@@ -1,12 +1,10 @@
 //! Confirmation of commands that cannot be undone.
 //!
 //! On a terminal, radioctl prompts. An answer piped to standard input also counts. Without a terminal or a piped
-//! answer, the command needs `--yes`. Commands that an earlier release ran without `--yes` are exempt, because existing
-//! scripts must keep working.
+//! answer, the command needs `--yes`.
 
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
-    os::fd::AsFd,
     sync::mpsc,
     thread,
     time::Duration,
@@ -25,7 +23,6 @@ use crate::{
     listeners::ListenerCommand,
     members_and_backups::NodeCommand,
     ops::OpsCommand,
-    piped_answer,
     playlist::PlaylistCommand,
     sanitize,
     show::ShowCommand,
@@ -37,10 +34,6 @@ const TERMINAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long to wait for an answer on a pipe, which may come from a script or from a person (`ssh host radioctl …`).
 const PIPE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// How long to wait for an answer on an open pipe when confirmation is optional. This is long enough for
-/// `echo n | ssh …`. A script whose input stays open and empty is delayed only briefly.
-const OPTIONAL_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The longest answer that is read, in bytes.
 const ANSWER_BYTES_MAX: u64 = 1_024;
@@ -216,29 +209,12 @@ fn question(command: &Command) -> Option<Question> {
     Some(Question { what, text, yes: *yes })
 }
 
-/// Whether the first release (`ff069e2`) allowed this command to run without a terminal and without `--yes`. Do not add
-/// commands to this list.
-fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::DeleteMount { purge: crate::bin::Purge { purge: false }, .. }
-            | Command::ResetPassword { .. }
-            | Command::User { command: UserCommand::Delete { .. } | UserCommand::ResetPassword { .. } }
-            | Command::Node(NodeCommand::Remove { .. } | NodeCommand::Leave { .. })
-            | Command::Cluster { command: ClusterCommand::Secure { .. } }
-    )
-}
-
 /// Asks for confirmation if the command needs it. Returns `Ok` if the command may run.
 ///
 /// # Errors
-/// [`CliError::NotConfirmed`], [`CliError::ConfirmationRequired`], or [`CliError::File`] if standard input cannot be
-/// read.
+/// [`CliError::NotConfirmed`] or [`CliError::ConfirmationRequired`].
 pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
-    if !yes && !io::stdin().is_terminal() && runs_unconfirmed_in_scripts(command) {
-        return unless_declined(what);
-    }
     ask(what, &text, yes)
 }
 
@@ -254,19 +230,6 @@ pub(crate) fn ask(what: String, text: &str, yes: bool) -> Result<(), CliError> {
         (false, false, _) => prompt(text, PIPE_TIMEOUT)?,
     };
     decide(yes, can_prompt, answer.as_deref(), what)
-}
-
-/// Lets the command run unless standard input contains a "no". No prompt is printed, because scripts may parse standard
-/// error, and cron emails anything that is written there.
-fn unless_declined(what: String) -> Result<(), CliError> {
-    match piped_answer::take(io::stdin().as_fd(), OPTIONAL_ANSWER_TIMEOUT) {
-        Ok(Some(true) | None) => Ok(()),
-        Ok(Some(false)) => Err(CliError::NotConfirmed(what)),
-        Err(error) => Err(CliError::File {
-            path: "standard input".into(),
-            reason: format!("cannot read the confirmation: {error}; add --yes to run {what} without confirmation"),
-        }),
-    }
 }
 
 /// Decides from `--yes`, the presence of a terminal and the answer, if any, whether the command is confirmed.

@@ -40,7 +40,6 @@ mod on_air;
 mod ops;
 mod options;
 mod passwords;
-mod piped_answer;
 mod playlist;
 mod programme;
 mod progress;

@@ -89,7 +89,7 @@ class People(support.BrowserTest):
         owner = self.open("people")
         owner.get_by_role("button", name="Invite a person").click()
         submit(owner, "Create link", {"User name": name})
-        self.addCleanup(self.cluster.radioctl, "user", "delete", name)
+        self.addCleanup(self.cluster.radioctl, "user", "delete", name, "--yes")
         link = take_secret(owner, "Invitation link")
         expect(owner.get_by_role("row").filter(has_text=name)).to_contain_text("Invited")
 
@@ -123,7 +123,7 @@ class People(support.BrowserTest):
     def test_radioctl_invites_sets_passwords_and_resets_a_dj(self) -> None:
         cluster, password = self.cluster, "tulip lantern gravel"
         link = cluster.radioctl("user", "invite", "olga", "--role", "viewer")
-        self.addCleanup(cluster.radioctl, "user", "delete", "olga")
+        self.addCleanup(cluster.radioctl, "user", "delete", "olga", "--yes")
         secret = link.split("#invitation=")[1].split("&")[0]
         cluster.radioctl("user", "set-password", "olga", "--password-from", "-", stdin=password)
         self.assertTrue(self.logs_in("olga", password))
