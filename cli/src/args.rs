@@ -197,7 +197,6 @@ pub(crate) enum Command {
     /// Show what a mount's playlists play now and next, or skip, add, remove, move and pin tracks
     Queue(QueueArgs),
     /// Show what a mount will play on a day, and the problems of that plan
-    #[command(alias = "program")]
     Programme(ProgrammeArgs),
     /// Manage the tracks that the cluster fetches from URLs and podcast feeds, such as the news
     #[command(subcommand)]

@@ -216,7 +216,7 @@ async fn long_lists_are_sent_in_batches_and_outcomes_have_exit_codes() {
         let file = folder.path().join("list");
         std::fs::write(&file, text).unwrap();
         let words = line.split(' ').map(|word| if word == "FILE" { file.clone().into() } else { word.into() });
-        let args = crate::synonyms::parse(&words.collect::<Vec<_>>()).unwrap();
+        let args = crate::parse::parse(&words.collect::<Vec<_>>()).unwrap();
         match session.run(&args.command).await {
             Ok(outcome) => (outcome.exit, serde_json::from_str(&outcome.text).unwrap()),
             Err(error) => (error.exit(), serde_json::Value::Null),

@@ -60,7 +60,7 @@ pub(crate) enum CliError {
     ConnectionLost { what: String, effect: Effect, reason: String },
     #[error("{what}: no response within {}{}", duration::show(*.limit), after_timeout(*.effect))]
     TimedOut { what: String, effect: Effect, limit: Duration },
-    #[error("{what} failed: {}", answer(.status))]
+    #[error("{what} failed: {}", answer(.what, .status))]
     Rejected { what: String, status: Status },
     #[error("{what}: the response is missing {lacks}; check that radioctl and autoradio-node have the same version")]
     Incomplete { what: String, lacks: &'static str },
@@ -94,7 +94,7 @@ fn after_timeout(effect: Effect) -> &'static str {
     }
 }
 
-fn answer(status: &Status) -> String {
+fn answer(what: &str, status: &Status) -> String {
     let message = match status.message() {
         "" => status.code().description().to_owned(),
         _ => sanitize::line(&failure::message(status).to_string()),
@@ -111,7 +111,10 @@ fn answer(status: &Status) -> String {
             format!("{message} (the change may have been applied, or the cluster may have no majority)")
         }
         // The node's message also appears in the console, which has a checkbox instead.
-        _ if message.ends_with("allow private addresses") => format!("{message} with --allow-private"),
+        _ if message.ends_with("allow private addresses") => {
+            let option = if what.starts_with("show ") { "--relay-allow-private" } else { "--allow-private" };
+            format!("{message} with {option}")
+        }
         _ => message,
     }
 }
@@ -186,12 +189,16 @@ mod tests {
     #[test]
     fn refused_private_address_names_the_option() {
         let refusal = Status::invalid_argument("localhost is this machine; an owner can allow private addresses");
-        assert!(answer(&refusal).ends_with("allow private addresses with --allow-private"));
+        assert!(answer("edit-mount /a", &refusal).ends_with("allow private addresses with --allow-private"));
+        assert!(answer("show edit /a Jazz", &refusal).ends_with("addresses with --relay-allow-private"));
     }
 
     #[test]
     fn unknown_service_suggests_an_upgrade() {
-        assert!(answer(&Status::unimplemented("unknown service autoradio.admin.v1.Dns")).contains("upgrade the node"));
+        assert!(
+            answer("dns list", &Status::unimplemented("unknown service autoradio.admin.v1.Dns"))
+                .contains("upgrade the node")
+        );
     }
 
     #[test]

@@ -44,7 +44,6 @@ const SORT_KEYS: [&str; 8] = ["path", "artist", "title", "album", "genre", "year
 pub(crate) enum LibraryCommand {
     /// Upload audio files and folders. A file replaces the audio of the track at its path. Duplicates are skipped, and
     /// an interrupted upload resumes when you repeat the command
-    #[command(alias = "upload")]
     Add {
         /// Audio files of up to 4 GiB, or folders. A folder keeps its name in the library. Hidden files, pictures and
         /// text files in it are passed over
@@ -74,7 +73,6 @@ pub(crate) enum LibraryCommand {
         ids: Vec<String>,
     },
     /// List or search the tracks
-    #[command(alias = "search")]
     List {
         /// Words that must all occur in a track's tags or path
         search: Vec<String>,
@@ -103,7 +101,6 @@ pub(crate) enum LibraryCommand {
     /// Change the tags, cue points, cover or mount of tracks; an empty value removes a tag
     Edit(Box<edit::EditArgs>),
     /// Move or rename tracks and folders. They stay in their playlists
-    #[command(alias = "mv", alias = "rename")]
     Move(moves::MoveArgs),
     /// Move tracks to the bin, which takes them out of all playlists
     Delete(DeleteArgs),

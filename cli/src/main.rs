@@ -39,6 +39,7 @@ mod members_and_backups;
 mod on_air;
 mod ops;
 mod options;
+mod parse;
 mod passwords;
 mod playlist;
 mod programme;
@@ -53,7 +54,6 @@ mod screen;
 mod send;
 mod show;
 mod sync_summary;
-mod synonyms;
 mod tls;
 mod trust;
 mod upload_summary;
@@ -93,7 +93,7 @@ fn main() -> ExitCode {
             .map_or_else(|error| report(&CliError::Output(error), Output::Table), |()| Exit::Ok)
             .into();
     }
-    let args = match synonyms::parse(&std::env::args_os().collect::<Vec<_>>()) {
+    let args = match parse::parse(&std::env::args_os().collect::<Vec<_>>()) {
         Ok(args) => args,
         Err(error) if error.use_stderr() && is_check() => return check_failed(&error).into(),
         Err(error) => return report_clap_error(&error).into(),

@@ -5,9 +5,7 @@ use std::marker::PhantomData;
 use autoradio_proto::admin::{MountSettings, TranscodeSettings};
 use autoradio_settings::{Json, Kind, Setting, Settings as Message};
 use clap::{
-    Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches,
-    builder::{PossibleValue, PossibleValuesParser},
-    error::ErrorKind,
+    Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, builder::PossibleValuesParser, error::ErrorKind,
     value_parser,
 };
 use serde_json::Value;
@@ -120,7 +118,7 @@ impl<M> Clear<M> {
 
 impl<M: Message> Args for Clear<M> {
     fn augment_args(command: Command) -> Command {
-        let names = autoradio_settings::clearable::<M>().map(|it| PossibleValue::new(it.name).alias(it.field));
+        let names = autoradio_settings::clearable::<M>().map(|it| it.name);
         let option = Arg::new("clear").long("clear").value_name("NAME").help("Reset a setting [comma-separated]");
         command
             .arg(option.action(ArgAction::Append).value_delimiter(',').value_parser(PossibleValuesParser::new(names)))
@@ -133,7 +131,7 @@ impl<M: Message> Args for Clear<M> {
 
 impl<M: Message> FromArgMatches for Clear<M> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let find = |name: &String| M::TABLE.iter().find(|it| it.name == name || it.field == name);
+        let find = |name: &String| M::TABLE.iter().find(|it| it.name == name);
         let settings = matches.get_many::<String>("clear").into_iter().flatten().filter_map(find).collect();
         Ok(Self { settings, message: PhantomData })
     }
@@ -147,7 +145,7 @@ impl<M: Message> FromArgMatches for Clear<M> {
 fn options(setting: &'static Setting) -> Vec<Arg> {
     let default = setting.default.map(|default| format!(" [default: {default}]")).unwrap_or_default();
     let help = format!("{}{default}", setting.help);
-    let option = Arg::new(setting.name).long(setting.name).aliases(setting.alias).required(setting.is_required);
+    let option = Arg::new(setting.name).long(setting.name).required(setting.is_required);
     let option = option.conflicts_with_all(setting.excludes).help(&help);
     let parsed =
         |option: Arg, placeholder| option.value_name(placeholder).value_parser(move |text: &str| setting.parse(text));
@@ -301,8 +299,7 @@ mod tests {
         };
         assert_eq!(parse::<MountSettings>(line).unwrap(), expected);
         assert_eq!(parse::<MountSettings>("").unwrap(), MountSettings::default());
-        let transcode: TranscodeSettings =
-            parse("--source /a --format vorbis --quality -1 --samplerate 48000").unwrap();
+        let transcode: TranscodeSettings = parse("--source /a --codec vorbis --quality -1 --samplerate 48000").unwrap();
         assert_eq!((transcode.codec.as_str(), transcode.quality), ("vorbis", Some(-1)));
         assert_eq!((transcode.source.as_str(), transcode.samplerate_hz), ("/a", Some(48_000)));
     }

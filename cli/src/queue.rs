@@ -37,13 +37,13 @@ enum QueueCommand {
         track: String,
     },
     /// Remove an upcoming entry, a pin or a listener's request; its track stays in the playlist
-    #[command(aliases = ["delete", "rm", "del"], after_help = "Example: radioctl queue /live.mp3 remove 2")]
+    #[command(after_help = "Example: radioctl queue /live.mp3 remove 2")]
     Remove {
         /// The entry's position or id, as shown by radioctl queue MOUNT
         entry: String,
     },
     /// Move an upcoming song to another position; inserts keep their rules
-    #[command(alias = "mv", after_help = "Example: radioctl queue /live.mp3 move 4 1")]
+    #[command(after_help = "Example: radioctl queue /live.mp3 move 4 1")]
     Move {
         /// The entry's position or id, as shown by radioctl queue MOUNT
         entry: String,

@@ -50,10 +50,10 @@ pub(crate) struct StatsArgs {
     #[arg(long, value_name = "PATH")]
     pub mount: Option<String>,
     /// Start of the range [default: the last 60 minutes, 24 hours, 30 days or 12 months, depending on --by]
-    #[arg(long, value_name = "TIME", alias = "since", allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     pub from: Option<String>,
     /// End of the range, exclusive [default: now]
-    #[arg(long, value_name = "TIME", alias = "to", allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     pub until: Option<String>,
     /// What each row stands for
     #[arg(long, value_enum, default_value_t)]
@@ -119,10 +119,10 @@ pub(crate) struct HistoryArgs {
     /// The mount's path
     pub mount: String,
     /// Start of the range [default: 24 hours before its end]
-    #[arg(long, value_name = "TIME", alias = "since", allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     pub from: Option<String>,
     /// End of the range, exclusive [default: now]
-    #[arg(long, value_name = "TIME", alias = "to", allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     pub until: Option<String>,
 }
 

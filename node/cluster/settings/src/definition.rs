@@ -109,8 +109,6 @@ pub struct Setting {
     pub shown_when_unset: Option<&'static str>,
     /// The template with which `show-mount` prints the value. `{}` is replaced by the value.
     pub template: &'static str,
-    /// A second name for the option.
-    pub alias: Option<&'static str>,
     /// Whether this member of a section must be given.
     pub is_required: bool,
     /// Whether the setting always has a value. It cannot be cleared, and a file that omits it keeps the value.
@@ -135,7 +133,6 @@ impl Setting {
             limits: None,
             shown_when_unset: None,
             template: "{}",
-            alias: None,
             is_required: false,
             is_permanent: false,
             is_argument: false,
@@ -162,10 +159,6 @@ impl Setting {
 
     pub(crate) const fn template(self, template: &'static str) -> Self {
         Self { template, ..self }
-    }
-
-    pub(crate) const fn alias(self, alias: &'static str) -> Self {
-        Self { alias: Some(alias), ..self }
     }
 
     pub(crate) const fn required(self) -> Self {

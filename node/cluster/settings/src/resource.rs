@@ -96,7 +96,7 @@ pub fn omitted<S: Settings>(settings: &S) -> Vec<String> {
 /// Finds a setting that can be cleared, by the name of its option or of its field.
 fn find<S: Settings>(name: &str) -> Result<&'static Setting, InvalidValue> {
     let option = name.replace('_', "-");
-    let found = clearable::<S>().find(|it| it.name == option || it.field == name || it.alias == Some(&option));
+    let found = clearable::<S>().find(|it| it.name == option || it.field == name);
     found.ok_or_else(|| {
         let valid: Vec<_> = clearable::<S>().map(|setting| setting.name).collect();
         invalid!("unknown setting {name:?}; valid settings are {}", valid.join(", "))

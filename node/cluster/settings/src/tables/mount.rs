@@ -456,7 +456,6 @@ const TRANSCODE: &[Setting] = &[
     Setting::new("source", "Mount to transcode", Text("MOUNT"), "Mount to transcode").required().template("from {}"),
     Setting::new("codec", "Codec", Choice(&["mp3", "vorbis", "opus", "flac", "aac"]), "Codec to encode to")
         .required()
-        .alias("format")
         .template("to {}"),
     Setting::new("bitrate", "Bit rate", Number(Transcode::KBIT_PER_S), "Bit rate in kbit/s")
         .field("bitrate_kbit_per_s")

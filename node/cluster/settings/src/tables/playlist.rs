@@ -121,7 +121,6 @@ settings_table! {
             Number(0..=*InsertRule::SONGS.end()),
             "Make the tracks jingles, and play one after this many other tracks. 0 makes them music again",
         )
-        .alias("insert-every-songs")
         .excludes(&["jingle-at"]),
         jingle_at_minute: Option<u32> = Setting::new(
             "jingle-at",

@@ -74,8 +74,7 @@ settings_table! {
             Switch,
             "Let the relay fetch from private addresses",
         )
-        .limits("only an owner may set it")
-        .alias("allow-private"),
+        .limits("only an owner may set it"),
         repeat_of: Option<String> =
             Setting::new("repeat-of", "Show to repeat", Text("SHOW"), "Play the latest episode of this show"),
     }
