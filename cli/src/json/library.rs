@@ -72,8 +72,7 @@ pub(crate) fn items(items: &[ItemInfo]) -> Value {
 
 pub(crate) fn upload(it: &UploadSummary) -> Value {
     json!({
-        // Release 1.0.0 listed a new version of a file as added, and scripts may look for it there.
-        "added": it.added.iter().chain(&it.replaced).map(track).collect::<Value>(),
+        "added": tracks(&it.added),
         "replaced": tracks(&it.replaced),
         "skipped": it.skipped,
         "duplicates": tracks(&it.duplicates),

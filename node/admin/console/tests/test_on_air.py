@@ -33,7 +33,7 @@ class OnAirCase(DayCase):
 
 class OneMountTest(OnAirCase):
     def test_studio_follows_the_music_a_dj_and_the_schedule(self) -> None:
-        page = self.open("overview")
+        page = self.open("on-air")
         deck = page.get_by_role("region", name="Now playing")
         expect(page.get_by_text("No mounts yet")).to_be_visible()
         self.check_layout(page, "empty")

@@ -78,5 +78,5 @@ test("a tab has its own section, or else that of its page", () => {
   assert.equal(href("#/mounts/live.mp3/fallback"), "/static/manual/streaming/fallbacks.html");
   assert.equal(href("#/mounts/fallback"), "/static/manual/operating/console.html#mounts");
   assert.equal(href("#/people/constructor"), "/static/manual/security.html#users-and-roles");
-  assert.equal(href("#/overview"), "/static/manual/operating/console.html#on-air");
+  assert.equal(href("#/on-air"), "/static/manual/operating/console.html#on-air");
 });

@@ -5,7 +5,6 @@ import { canCreateMounts, isDj, isOwner } from "../lib/session.js";
 /**
  * @typedef {object} Route
  * @property {string} name
- * @property {string} [formerName] The name in earlier releases, for bookmarks.
  * @property {() => boolean} isAllowed
  * @property {string} help The page's section of the manual.
  * @property {Record<string, string>} [tabHelp] The sections of its tabs, by the tab's name in the address.
@@ -22,7 +21,6 @@ const [STATION, TO_PLAY, AIRED, ADMINISTRATION] = ["Station", "Audio to play", "
 export const ROUTES = [
   {
     name: "on-air",
-    formerName: "overview",
     isAllowed: isStaff,
     help: "operating/console.md#on-air",
     stylesheets: ["on-air", "mounts/studio"],
@@ -182,7 +180,7 @@ function decode(segment) {
 export function parseRoute(hash) {
   const [path, ...query] = hash.replace(/^#\/?/, "").split("?");
   const [name, ...params] = path.split("/").filter(Boolean).map(decode);
-  const route = ROUTES.find(it => (name && !isDj() ? [it.name, it.formerName].includes(name) : it.isAllowed()));
+  const route = ROUTES.find(it => (name && !isDj() ? it.name === name : it.isAllowed()));
   return { route, params, query: new URLSearchParams(query.join("?")) };
 }
 
