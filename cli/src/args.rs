@@ -2,37 +2,47 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 
 use crate::{
-    alias::AliasCommand,
-    api_tokens::ApiTokenCommand,
-    bans::BanCommand,
-    bin::{BinCommand, Purge},
-    cert::CertCommand,
-    cluster_settings::ClusterCommand,
-    dj::{DjCommand, SourceCommand},
-    dns::DnsCommand,
-    download::DownloadCommand,
-    duration,
-    episode::EpisodeCommand,
-    exit,
-    files::FileCommand,
-    full_backup::{BackupCommand, BucketOptions, RESTORE_HELP, RestoreChoice},
-    library::LibraryCommand,
-    links::LinkSecretCommand,
-    listeners::ListenerCommand,
-    members_and_backups::{NodeCommand, RaftCommand},
-    ops::OpsCommand,
-    options::{self, Settings, TranscodeArgs},
-    playlist::PlaylistCommand,
-    programme::ProgrammeArgs,
-    queue::QueueArgs,
-    route::RouteCommand,
-    send::{self, SendArgs},
-    show::ShowCommand,
-    trust::TokenCommand,
-    users::{AuthCommand, UserCommand},
+    apply::ApplyCommand,
+    base::{
+        duration, exit,
+        output::Output,
+        session::{login::LoginArgs, tls::TlsArgs},
+    },
+    cluster::{
+        cert::CertCommand,
+        dns::DnsCommand,
+        drain::DrainCommand,
+        full_backup::DataCommand,
+        members_and_backups::{NodeCommand, RaftCommand},
+        settings::ClusterCommand,
+        status::StatusArgs,
+        trust::TokenCommand,
+    },
+    import::ImportArgs,
+    listeners::{
+        accounts::ListenerCommand, alias::AliasCommand, bans::BanCommand, links::LinkCommand, route::RouteCommand,
+    },
+    monitoring::{DiagnosisCommand, NotificationCommand},
+    people::{
+        api_tokens::ApiTokenCommand,
+        dj::DjCommand,
+        users::{AuditArgs, AuthCommand, UserCommand},
+    },
+    programme::{
+        day::ProgrammeArgs, download::DownloadCommand, episode::EpisodeCommand, library::LibraryCommand,
+        playlist::PlaylistCommand, queue::QueueArgs, show::ShowCommand,
+    },
+    records::{history::HistoryCommand, recording::RecordingCommand},
+    streams::{
+        files::FileCommand,
+        mounts::MountCommand,
+        send::{self, SendArgs},
+        source::SourceCommand,
+    },
+    undo::BinCommand,
 };
 
 /// Manage an autoradio cluster through any of its nodes.
@@ -57,134 +67,26 @@ pub(crate) struct Args {
     /// How long to wait for a response
     #[arg(long, global = true, help_heading = "Global options", value_name = "TIME", default_value = "10s", value_parser = duration::parse_limit)]
     pub(crate) timeout: Duration,
-    /// The subcommand to run.
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// TLS options for connections made with `--server`.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct TlsArgs {
-    /// CA certificate used to verify the server [env: AUTORADIO_CACERT] [default: /etc/autoradio/etcd_ca.pem, if it
-    /// exists]
-    #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
-    pub(crate) cacert: Option<PathBuf>,
-    /// Client certificate [env: AUTORADIO_CERT] [default: /etc/autoradio/etcd_client.pem, if it exists]
-    #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
-    pub(crate) cert: Option<PathBuf>,
-    /// Private key of the client certificate [env: AUTORADIO_KEY] [default: /etc/autoradio/etcd_client.key, if it
-    /// exists]
-    #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
-    pub(crate) key: Option<PathBuf>,
-}
-
-/// Credentials for a cluster that has authentication enabled.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct LoginArgs {
-    /// User to log in as with --server. The password comes from --password-file, AUTORADIO_PASSWORD or a prompt [env:
-    /// AUTORADIO_USER]
-    #[arg(long, global = true, help_heading = "Global options", value_name = "NAME", conflicts_with = "socket")]
-    pub(crate) user: Option<String>,
-    /// Read the password from the first line of this file
-    #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
-    pub(crate) password_file: Option<PathBuf>,
-}
-
-/// Output format.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
-    /// Human-readable text
-    #[default]
-    Table,
-    /// JSON for scripts
-    Json,
-    /// CSV for spreadsheets (stats, history, spots, timeline and report only)
-    Csv,
-}
-
-/// The top-level subcommands.
+/// The commands, in the order of the help.
 #[derive(Debug, Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has only one command")]
 pub(crate) enum Command {
     /// Show the cluster's health, nodes and mounts
-    Status {
-        /// Refresh the output every 2 seconds
-        #[arg(short, long)]
-        watch: bool,
-        /// Show all problems, nodes and mounts, even if they do not fit the terminal. Piped and JSON output are always
-        /// complete
-        #[arg(short, long)]
-        all: bool,
-    },
+    Status(StatusArgs),
     #[command(flatten)]
-    Ops(OpsCommand),
-    /// Create a mount and print its credentials (the password is shown only once)
-    CreateMount {
-        /// The mount's path, such as /live.mp3
-        name: String,
-        /// User name that the encoder logs in with
-        #[arg(long, default_value = "source")]
-        username: String,
-        #[command(flatten)]
-        settings: Settings,
-    },
-    /// Create a mount that re-encodes another mount
-    #[command(
-        after_help = "Example: radioctl create-transcoding-mount /live.mp3 --source /live.ogg --codec mp3 --bitrate 64"
-    )]
-    CreateTranscodingMount {
-        /// The new mount's path, such as /live.mp3
-        name: String,
-        #[command(flatten)]
-        transcode: TranscodeArgs,
-        #[command(flatten)]
-        settings: Settings,
-    },
-    /// Replace a transcoding mount's encoding options; omitted options return to their defaults
-    EditTranscodingMount {
-        /// The mount's path
-        name: String,
-        #[command(flatten)]
-        transcode: TranscodeArgs,
-    },
-    /// List all mounts
-    #[command(visible_alias = "list")]
-    ListMounts,
-    /// Show a mount's state, settings and URLs
-    ShowMount {
-        /// The mount's path
-        name: String,
-    },
-    /// Change a mount's settings; omitted settings keep their values
-    EditMount {
-        /// The mount's path
-        name: String,
-        /// User name that the encoder logs in with
-        #[arg(long)]
-        username: Option<String>,
-        #[command(flatten)]
-        settings: Settings,
-        /// Reset a setting to its default (can be repeated)
-        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = options::clearable())]
-        clear: Vec<String>,
-    },
-    /// Move a mount to the bin with its shows and episodes, and disconnect its source
-    DeleteMount {
-        /// The mount's path
-        name: String,
-        #[command(flatten)]
-        purge: Purge,
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
-    /// Generate a new password for a mount (shown only once)
-    ResetPassword {
-        /// The mount's path
-        name: String,
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
+    Diagnosis(DiagnosisCommand),
+    #[command(flatten)]
+    Apply(ApplyCommand),
+    /// Import a station from a backup of AzuraCast, or from the configuration of Icecast 2.4 or 2.5
+    Import(ImportArgs),
+    #[command(flatten)]
+    Notification(NotificationCommand),
+    #[command(flatten)]
+    Mount(MountCommand),
     /// Stream to a mount; if the node fails, switch to another node without losing audio
     #[command(after_help = send::HELP)]
     Send(SendArgs),
@@ -225,19 +127,8 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: ListenerCommand,
     },
-    /// Print signed, expiring links to a private mount
-    Link {
-        /// The mount's path
-        mount: String,
-        /// How long the links are valid
-        #[arg(long, value_name = "TIME", default_value = "24h", value_parser = |text: &str| duration::parse_validity(text, duration::HOUR))]
-        expires: Duration,
-    },
-    /// Show or replace the secret that signs links
-    LinkSecret {
-        #[command(subcommand)]
-        command: LinkSecretCommand,
-    },
+    #[command(flatten)]
+    Link(LinkCommand),
     /// Manage your own DNS records in the cluster's domain, such as those for mail and a website
     #[command(subcommand)]
     Dns(DnsCommand),
@@ -252,65 +143,22 @@ pub(crate) enum Command {
     #[command(flatten)]
     File(FileCommand),
     #[command(flatten)]
-    History(crate::history::HistoryCommand),
+    History(HistoryCommand),
     /// List, download or reassign a mount's recordings
     #[command(subcommand)]
-    Recording(crate::recording::RecordingCommand),
+    Recording(RecordingCommand),
     /// Inspect how listeners are assigned to nodes
     Route {
         #[command(subcommand)]
         command: RouteCommand,
     },
-    /// Stop sending new listeners and sources to a node
-    Drain {
-        /// The node's name or id
-        node: String,
-        /// Wait up to this long, such as 30m, for the node's listeners to leave
-        #[arg(long, value_name = "TIME", value_parser = duration::parse_limit)]
-        wait: Option<Duration>,
-    },
-    /// Let a drained node accept listeners and sources again
-    Undrain {
-        /// The node's name or id
-        node: String,
-    },
+    #[command(flatten)]
+    Drain(DrainCommand),
     /// List and remove cluster members
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Write a backup of the configuration to standard output, or a full backup with --to
-    #[command(args_conflicts_with_subcommands = true)]
-    Backup {
-        #[command(subcommand)]
-        command: Option<BackupCommand>,
-        /// Save the configuration, files, music, history and recordings in this folder or at s3://BUCKET/PREFIX. Only what is new is copied
-        #[arg(long, value_name = "PLACE")]
-        to: Option<PathBuf>,
-        /// Also read everything that the backup already has, and replace what is damaged
-        #[arg(long, requires = "to")]
-        verify: bool,
-        #[command(flatten)]
-        bucket: BucketOptions,
-    },
-    /// Create a new cluster from a backup, or add what a running cluster lacks from a full backup
-    #[command(after_help = RESTORE_HELP)]
-    Restore {
-        /// A backup of the configuration, or - for standard input; run this on a node that is not in a cluster
-        #[arg(required_unless_present = "from")]
-        file: Option<PathBuf>,
-        /// The folder or s3://BUCKET/PREFIX of a full backup
-        #[arg(long, value_name = "PLACE", conflicts_with = "file")]
-        from: Option<PathBuf>,
-        #[command(flatten)]
-        choice: RestoreChoice,
-        #[command(flatten)]
-        bucket: BucketOptions,
-    },
-    /// Delete expired recordings, episodes, history and items of the bin now, instead of 24 hours after a shorter retention time or a jump of the clock
-    DeleteExpired {
-        /// Delete the data; without this option, the command only lists it
-        #[arg(long)]
-        confirm: bool,
-    },
+    #[command(flatten)]
+    Data(DataCommand),
     /// Recover a cluster that has permanently lost its majority
     #[command(subcommand)]
     Raft(RaftCommand),
@@ -344,11 +192,7 @@ pub(crate) enum Command {
         command: AuthCommand,
     },
     /// Show the audit log of configuration changes, newest first
-    Audit {
-        /// Number of entries to show; 0 shows all stored entries
-        #[arg(short, long, value_name = "NUMBER", default_value_t = 20)]
-        number: u32,
-    },
+    Audit(AuditArgs),
     /// Print radioctl's version
     Version,
 }
@@ -381,12 +225,14 @@ mod tests {
     #[test]
     fn options_are_parsed() {
         let args = parse("radioctl create-mount /a --burst 500ms --hold 2m --public --max-listeners 9").unwrap();
-        let Command::CreateMount { name, username, settings } = args.command else { panic!("{args:?}") };
+        let Command::Mount(MountCommand::CreateMount { name, username, settings }) = args.command else {
+            panic!("{args:?}")
+        };
         assert_eq!((name.as_str(), username.as_str()), ("/a", "source"));
         let sent = settings.to_wire();
         assert_eq!((sent.burst_ms, sent.hold_ms, sent.public), (Some(500), Some(120_000), Some(true)));
         let args = parse("radioctl edit-mount /a --public=false --clear title,url").unwrap();
-        let Command::EditMount { settings, clear, .. } = args.command else { panic!("{args:?}") };
+        let Command::Mount(MountCommand::EditMount { settings, clear, .. }) = args.command else { panic!("{args:?}") };
         assert_eq!((settings.to_wire().public, clear.len()), (Some(false), 2));
     }
 }

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use clap::{Arg, Args, Command};
 
-use crate::{help, options::Settings};
+use crate::{base::options::Settings, help};
 
 const INTRO: &str = "\
 # radioctl

@@ -1,0 +1,261 @@
+//! Brings a backup into the cluster, or previews that.
+//!
+//! Each step needs the one before it: the tracks, then each station's configuration, then its episodes. Bans come
+//! before the mounts. The record is saved along the way, so that another run continues where this one stopped.
+
+mod additions;
+mod episodes;
+mod files;
+mod report;
+mod station;
+mod tracks;
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    path::Path,
+    sync::Arc,
+};
+
+use autoradio_azuracast::{Backup, Station, StoredFile};
+use autoradio_proto::admin::{ReadImportRecordRequest, SetSettingRequest, SettingChange, WriteImportRecordRequest};
+use jiff::Timestamp;
+use tokio::time::Instant;
+use tonic::{Code, Response, Status};
+
+use self::report::Report;
+use super::{
+    COMMAND,
+    cluster::Cluster,
+    item::{Id, Kind, Scope, sha256},
+    notes::Notes,
+    plan::{self, Context, Standby, Zone},
+    record::{Entry, Record},
+    unreadable,
+};
+use crate::base::{
+    error::{CliError, Effect},
+    session::{Admin, Connection, Ops, Outcome, RpcClient, Session},
+};
+
+/// The node's limit for one call.
+const ENTRIES_PER_WRITE: usize = 100;
+
+pub(super) struct Job<'a> {
+    pub(super) path: &'a Path,
+    pub(super) backup: &'a Arc<Backup>,
+    pub(super) stations: Vec<&'a Station>,
+    pub(super) standby: Option<Standby>,
+    pub(super) overwrite: bool,
+    pub(super) dry_run: bool,
+}
+
+/// The state that the steps and their concurrent uploads share.
+struct Import<'a> {
+    session: &'a Session,
+    connection: Connection,
+    job: Job<'a>,
+    /// The name of the record in the cluster.
+    installation: String,
+    record: RefCell<Record>,
+    /// The keys of the record that this backup still has an item for.
+    planned: RefCell<BTreeSet<String>>,
+    notes: RefCell<Notes>,
+    report: RefCell<Report>,
+}
+
+impl Session {
+    /// Fails unless the caller is an owner, and all nodes can store what an import brings.
+    pub(super) async fn check_import_support(&self) -> Result<(), CliError> {
+        let request = ReadImportRecordRequest { installation: "none".into(), after: String::new() };
+        self.call(COMMAND, Effect::Reads, async |mut ops: Ops| ops.read_import_record(request).await).await.map(drop)
+    }
+}
+
+pub(super) async fn import(session: &Session, job: Job<'_>) -> Result<Outcome, CliError> {
+    let database = &job.backup.database;
+    let identity = if database.installation.is_empty() { &database.base_url } else { &database.installation };
+    let import = Import {
+        session,
+        connection: session.connect(Instant::now() + session.timeout).await?,
+        installation: sha256(identity)[..16].into(),
+        record: RefCell::default(),
+        planned: RefCell::default(),
+        notes: RefCell::default(),
+        report: RefCell::default(),
+        job,
+    };
+    import.load_record().await?;
+    let cluster = Box::pin(Cluster::read(session)).await?;
+    import.check_mounts(&cluster)?;
+    let tracks = Box::pin(import.plan_tracks()).await?;
+    import.check_podcast_files()?;
+    // From here on, an error goes into the report, which must still show what was done.
+    let result = Box::pin(import.run(cluster, tracks)).await;
+    let saved = import.save_record().await;
+    Ok(import.outcome(result.and(saved).err()))
+}
+
+/// If `error` concerns only one item, returns the reason. An error that would also affect the next item is returned.
+fn rejection(error: CliError) -> Result<String, CliError> {
+    use Code::{AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, ResourceExhausted};
+    match &error {
+        CliError::Rejected { status, .. }
+            if matches!(
+                status.code(),
+                InvalidArgument | FailedPrecondition | NotFound | AlreadyExists | ResourceExhausted
+            ) =>
+        {
+            Ok(error.details().reason)
+        }
+        _ => Err(error),
+    }
+}
+
+impl Import<'_> {
+    async fn run(&self, mut cluster: Cluster, tracks: tracks::Tracks) -> Result<(), CliError> {
+        let (database, stations) = (&self.job.backup.database, &self.job.stations);
+        let zone = Zone::choose(&cluster, stations, Timestamp::now(), &mut self.notes.borrow_mut());
+        self.set_zone(&zone).await?;
+        Box::pin(self.bring_tracks(&tracks)).await?;
+        let covers = Box::pin(self.upload_podcast_covers(&cluster)).await?;
+        let (ids, mut shows) = (tracks.ids(), BTreeMap::new());
+        for station in stations {
+            let standby = self.job.standby.as_ref();
+            let plan = {
+                let record = &self.record.borrow();
+                let context = Context {
+                    database,
+                    cluster: &cluster,
+                    record,
+                    zone: &zone,
+                    standby,
+                    tracks: &ids,
+                    covers: &covers,
+                };
+                plan::station(context, station, &mut self.notes.borrow_mut())
+            };
+            let (bans, others) = plan.additions.into_iter().partition(|it| it.id.kind == Kind::Ban);
+            self.add_bans(bans, &cluster).await?;
+            let present = Box::pin(self.bring_station(plan.items, &mut cluster, &tracks.all_ids())).await?;
+            Box::pin(self.add_each(others, &cluster)).await?;
+            shows.extend(plan.podcast_shows.into_iter().filter(|(_, show)| present.contains(show)));
+        }
+        let users = plan::users(database, stations, &mut self.notes.borrow_mut());
+        Box::pin(self.add_each(users, &cluster)).await?;
+        Box::pin(self.bring_covers(&tracks)).await?;
+        let episodes = Box::pin(self.bring_episodes(&shows, &cluster)).await?;
+        self.note_leftovers(&cluster, &tracks, &episodes);
+        plan::installation_notes(database, &mut self.notes.borrow_mut());
+        Ok(())
+    }
+
+    async fn call<C: RpcClient, T>(
+        &self,
+        effect: Effect,
+        call: impl AsyncFnOnce(C) -> Result<Response<T>, Status>,
+    ) -> Result<T, CliError> {
+        let (client, deadline) = (C::on(self.connection.clone()), Instant::now() + self.session.timeout);
+        self.session.await_response(COMMAND, effect, deadline, call(client)).await
+    }
+
+    fn note(&self, item: impl Display, text: impl AsRef<str>) {
+        self.notes.borrow_mut().about(item, text);
+    }
+
+    /// The record's entry, which counts as still wanted from now on.
+    fn entry(&self, key: &str) -> Option<Entry> {
+        self.planned.borrow_mut().insert(key.into());
+        self.record.borrow().get(key)
+    }
+
+    fn find(&self, location: u32, path: &str) -> Result<Option<StoredFile>, CliError> {
+        self.job.backup.find(location, path).map_err(|error| unreadable(self.job.path, error))
+    }
+
+    async fn load_record(&self) -> Result<(), CliError> {
+        let mut after = String::new();
+        loop {
+            let request = ReadImportRecordRequest { installation: self.installation.clone(), after };
+            let page =
+                self.call(Effect::Reads, async |mut ops: Ops| ops.read_import_record(request).await).await?.entries;
+            let Some(last) = page.last() else { return Ok(()) };
+            after = last.key.clone();
+            page.into_iter().try_for_each(|entry| self.record.borrow_mut().load(entry)).map_err(|error| {
+                CliError::Usage(format!(
+                    "import: cannot read the record of an earlier import: {error}; upgrade radioctl"
+                ))
+            })?;
+        }
+    }
+
+    async fn save_record(&self) -> Result<(), CliError> {
+        let unsaved = self.record.borrow_mut().take_unsaved();
+        for entries in unsaved.chunks(ENTRIES_PER_WRITE).filter(|_| !self.job.dry_run) {
+            let request = WriteImportRecordRequest { installation: self.installation.clone(), entries: entries.into() };
+            self.call(Effect::Changes, async |mut ops: Ops| ops.write_import_record(request).await).await?;
+        }
+        Ok(())
+    }
+
+    /// Updates the record, and saves it when a call's worth of entries has changed.
+    async fn remember(&self, key: &str, entry: &Entry) -> Result<(), CliError> {
+        self.record.borrow_mut().put(key, entry);
+        let is_due = self.record.borrow().unsaved_count() >= ENTRIES_PER_WRITE;
+        if is_due { self.save_record().await } else { Ok(()) }
+    }
+
+    /// A station's DJs and addresses must not be attached to a mount that serves something else.
+    fn check_mounts(&self, cluster: &Cluster) -> Result<(), CliError> {
+        for station in self.job.stations.iter().filter(|_| !self.job.overwrite) {
+            for name in plan::mount_names(station) {
+                let is_recorded =
+                    self.record.borrow().get(&Scope::Station(station.id).key(Kind::Mount, &name)).is_some();
+                if !is_recorded && cluster.items.contains_key(&Id::new(Kind::Mount, &name)) {
+                    return Err(CliError::Usage(format!(
+                        "import: nothing was changed, because {name} exists, and no import from this AzuraCast created \
+                        it; delete it, choose other stations with --station, or take it over with --overwrite"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn set_zone(&self, zone: &Zone) -> Result<(), CliError> {
+        if !zone.is_new {
+            return Ok(());
+        }
+        let (name, value) = ("timezone".to_owned(), zone.name.clone());
+        if !self.job.dry_run {
+            let request = SetSettingRequest { name: name.clone(), value: value.clone() };
+            self.call(Effect::Changes, async |mut admin: Admin| admin.set_setting(request).await).await?;
+        }
+        self.report.borrow_mut().settings.push(SettingChange { name, old: String::new(), new: value });
+        Ok(())
+    }
+
+    /// An import deletes nothing, because a fault in AzuraCast, such as a lost network share, can empty its database.
+    fn note_leftovers(&self, cluster: &Cluster, tracks: &tracks::Tracks, episodes: &BTreeSet<Id>) {
+        let stations = &self.job.stations;
+        let mut scopes =
+            Vec::from_iter(stations.iter().flat_map(|it| [Scope::Station(it.id), Scope::Location(it.media_location)]));
+        scopes.extend((stations.len() == self.job.backup.database.stations.len()).then_some(Scope::Installation));
+        let (record, planned, wanted_tracks) = (self.record.borrow(), self.planned.borrow(), tracks.ids());
+        let wanted_tracks = BTreeSet::from_iter(wanted_tracks.values().flatten());
+        for prefix in scopes.into_iter().map(Scope::prefix) {
+            for (_, Entry { id, path, .. }) in record.below(&prefix).filter(|(key, _)| !planned.contains(*key)) {
+                let label = match id.kind {
+                    Kind::Track if tracks.has(&id.name) && !wanted_tracks.contains(&id.name) => format!("track {path}"),
+                    _ if cluster.items.contains_key(&id) || episodes.contains(&id) => id.to_string(),
+                    _ => continue,
+                };
+                self.note(
+                    label,
+                    "An earlier import brought this, but this one does not. It stays in use until you delete it.",
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Who may listen, and at which addresses: accounts, links, bans, aliases and routing.
+
+pub(crate) mod accounts;
+pub(crate) mod alias;
+pub(crate) mod bans;
+pub(crate) mod icecast_lists;
+pub(crate) mod links;
+mod render;
+pub(crate) mod route;

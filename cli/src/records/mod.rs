@@ -1,0 +1,5 @@
+//! What has aired: statistics, the play log, reports and recordings.
+
+pub(crate) mod history;
+pub(crate) mod recording;
+mod render;

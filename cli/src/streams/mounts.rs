@@ -1,0 +1,225 @@
+//! The commands that create, show, change and delete mounts.
+
+use autoradio_proto::admin::{
+    CreateMountReply, CreateMountRequest, DeleteMountRequest, EditMountRequest, GetMountRequest, ListMountsRequest,
+    MountInfo, MountSettings, ResetPasswordRequest,
+};
+use autoradio_text::sanitize;
+
+use super::{json, render};
+use crate::{
+    base::{
+        error::{CliError, Effect},
+        options::{self, Settings, TranscodeArgs},
+        output::json::Deletion,
+        session::{Admin, Outcome, Session, check_supported},
+    },
+    undo::Purge,
+};
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum MountCommand {
+    /// Create a mount and print its credentials (the password is shown only once)
+    CreateMount {
+        /// The mount's path, such as /live.mp3
+        name: String,
+        /// User name that the encoder logs in with
+        #[arg(long, default_value = "source")]
+        username: String,
+        #[command(flatten)]
+        settings: Settings,
+    },
+    /// Create a mount that re-encodes another mount
+    #[command(
+        after_help = "Example: radioctl create-transcoding-mount /live.mp3 --source /live.ogg --codec mp3 --bitrate 64"
+    )]
+    CreateTranscodingMount {
+        /// The new mount's path, such as /live.mp3
+        name: String,
+        #[command(flatten)]
+        transcode: TranscodeArgs,
+        #[command(flatten)]
+        settings: Settings,
+    },
+    /// Replace a transcoding mount's encoding options; omitted options return to their defaults
+    EditTranscodingMount {
+        /// The mount's path
+        name: String,
+        #[command(flatten)]
+        transcode: TranscodeArgs,
+    },
+    /// List all mounts
+    #[command(visible_alias = "list")]
+    ListMounts,
+    /// Show a mount's state, settings and URLs
+    ShowMount {
+        /// The mount's path
+        name: String,
+    },
+    /// Change a mount's settings; omitted settings keep their values
+    EditMount {
+        /// The mount's path
+        name: String,
+        /// User name that the encoder logs in with
+        #[arg(long)]
+        username: Option<String>,
+        #[command(flatten)]
+        settings: Settings,
+        /// Reset a setting to its default (can be repeated)
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = options::clearable())]
+        clear: Vec<String>,
+    },
+    /// Move a mount to the bin with its shows and episodes, and disconnect its source
+    DeleteMount {
+        /// The mount's path
+        name: String,
+        #[command(flatten)]
+        purge: Purge,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Generate a new password for a mount (shown only once)
+    ResetPassword {
+        /// The mount's path
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+impl Session {
+    pub(crate) async fn mount(&self, command: &MountCommand) -> Result<Outcome, CliError> {
+        match command {
+            MountCommand::CreateMount { name, username, settings } => {
+                self.create_mount(name, username, settings.to_wire()).await
+            }
+            MountCommand::CreateTranscodingMount { name, transcode, settings } => {
+                let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };
+                self.create_mount(name, "", settings).await
+            }
+            MountCommand::EditTranscodingMount { name, transcode } => {
+                let settings = MountSettings { transcode: Some(transcode.to_wire()), ..MountSettings::default() };
+                self.send_mount_edit(EditMountRequest { settings: Some(settings), ..empty_edit(name) }).await
+            }
+            MountCommand::ListMounts => self.list_mounts().await,
+            MountCommand::ShowMount { name } => self.show_mount(name).await,
+            MountCommand::EditMount { name, username, settings, clear } => {
+                self.edit_mount(name, username.as_deref(), settings, clear).await
+            }
+            MountCommand::DeleteMount { name, purge, .. } => self.delete_mount(name, *purge).await,
+            MountCommand::ResetPassword { name, .. } => self.reset_mount_password(name).await,
+        }
+    }
+
+    async fn list_mounts(&self) -> Result<Outcome, CliError> {
+        let call = async |mut admin: Admin| admin.list_mounts(ListMountsRequest {}).await;
+        let mounts = self.call("list-mounts", Effect::Reads, call).await?.mounts;
+        let to_json = || json::Mounts { mounts: mounts.iter().cloned().map(Into::into).collect() };
+        Ok(self.format_outcome(|| render::list(&mounts, self.style), to_json))
+    }
+
+    async fn show_mount(&self, name: &str) -> Result<Outcome, CliError> {
+        let request = GetMountRequest { name: name.into() };
+        let call = async |mut admin: Admin| admin.get_mount(request).await;
+        let mount = self.call(&format!("show-mount {name}"), Effect::Reads, call).await?;
+        Ok(self.one_mount(&mount))
+    }
+
+    async fn create_mount(&self, name: &str, username: &str, settings: MountSettings) -> Result<Outcome, CliError> {
+        let request =
+            CreateMountRequest { name: name.into(), username: username.into(), settings: Some(settings.clone()) };
+        let what = format!("create-mount {name}");
+        let call = async |mut admin: Admin| admin.create_mount(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        reply.mount.iter().try_for_each(|mount| check_stored(&what, &settings, mount))?;
+        self.with_password(&what, reply, render::created)
+    }
+
+    async fn edit_mount(
+        &self,
+        name: &str,
+        username: Option<&str>,
+        settings: &Settings,
+        clear: &[String],
+    ) -> Result<Outcome, CliError> {
+        settings.check_edit(username.is_some(), clear).map_err(CliError::Usage)?;
+        let (username, clear) = (username.map(Into::into), clear.to_vec());
+        self.send_mount_edit(EditMountRequest {
+            settings: Some(settings.to_wire()),
+            username,
+            clear,
+            ..empty_edit(name)
+        })
+        .await
+    }
+
+    async fn send_mount_edit(&self, request: EditMountRequest) -> Result<Outcome, CliError> {
+        let (what, settings) = (format!("edit-mount {}", request.name), request.settings.clone().unwrap_or_default());
+        let call = async |mut admin: Admin| admin.edit_mount(request).await;
+        let mount = self.call(&what, Effect::Changes, call).await?;
+        check_stored(&what, &settings, &mount)?;
+        Ok(self.one_mount(&mount))
+    }
+
+    async fn delete_mount(&self, name: &str, purge: Purge) -> Result<Outcome, CliError> {
+        let request = DeleteMountRequest { name: name.into() };
+        let call = async |mut admin: Admin| admin.delete_mount(request).await;
+        let reply = self.call(&format!("delete-mount {name}"), Effect::Changes, call).await?;
+        let undo = self.after_deletion(&reply.bin_ids, purge).await?;
+        let to_text = || format!("Deleted {}.\n{undo}", sanitize::line(name));
+        Ok(self.format_outcome(to_text, || Deletion { deleted: name.into() }))
+    }
+
+    async fn reset_mount_password(&self, name: &str) -> Result<Outcome, CliError> {
+        let what = format!("reset-password {name}");
+        let request = ResetPasswordRequest { name: name.into() };
+        let call = async |mut admin: Admin| admin.reset_password(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        self.with_password(&what, reply, render::reset)
+    }
+
+    fn one_mount(&self, mount: &MountInfo) -> Outcome {
+        self.format_outcome(|| render::show(mount), || json::OneMount { mount: mount.clone().into(), password: None })
+    }
+
+    fn with_password(
+        &self,
+        what: &str,
+        reply: CreateMountReply,
+        render: impl Fn(&MountInfo, &str) -> String,
+    ) -> Result<Outcome, CliError> {
+        let CreateMountReply { mount, password } = reply;
+        let mount = mount.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the mount" })?;
+        let to_json = || json::OneMount { mount: mount.clone().into(), password: Some(password.clone()) };
+        Ok(self.format_outcome(|| render(&mount, &password), to_json))
+    }
+}
+
+fn check_stored(what: &str, sent: &MountSettings, mount: &MountInfo) -> Result<(), CliError> {
+    check_supported(what, "mount", sent, mount.settings.as_ref())
+}
+
+/// An edit request for the mount with no changes filled in.
+fn empty_edit(name: &str) -> EditMountRequest {
+    EditMountRequest { name: name.into(), ..EditMountRequest::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{example::session, output::Output};
+
+    #[test]
+    fn json_output_has_mount_and_password_fields() {
+        let mount = MountInfo { name: "/a".into(), username: "source".into(), ..MountInfo::default() };
+        let reply = CreateMountReply { mount: Some(mount), password: "secret".into() };
+        let outcome = session(Output::Json).with_password("create-mount /a", reply, render::created).unwrap();
+        let json: serde_json::Value = serde_json::from_str(&outcome.text).unwrap();
+        assert_eq!((&json["mount"]["username"], &json["password"]), (&"source".into(), &"secret".into()));
+        assert!(json["mount"]["origin"].is_null());
+        let nothing = session(Output::Json).with_password("x", CreateMountReply::default(), render::created);
+        assert!(matches!(nothing, Err(CliError::Incomplete { .. })));
+    }
+}
