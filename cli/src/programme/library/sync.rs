@@ -208,7 +208,6 @@ impl<'a> SyncJob<'a> {
     }
 
     async fn pass(&mut self, scan: Scan, summary: &mut SyncSummary) -> Result<(), CliError> {
-        apply::check_cluster(&self.session).await?;
         let reading = self.folder.read(scan, summary).await;
         let mut pass = Pass { session: &self.session, scope: &self.scope, reading, summary, given: None };
         let mut plan = pass.plan().await?;

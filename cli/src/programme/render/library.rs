@@ -96,10 +96,7 @@ pub(crate) fn track(track: &TrackInfo) -> String {
     rows.extend([("number", number(track.track_number)), ("year", number(track.year)), ("genre", genre)]);
     rows.extend([("composer", composer), ("ISRC", isrc), ("length", playing_time(track.length_ms))]);
     rows.extend(track.loudness_lufs.map(|lufs| ("loudness", format!("{lufs:.1} LUFS"))));
-    // A node of release 1.0.0 sends no cues.
-    if track.end_ms > 0 {
-        rows.extend([("start", position(track.start_ms)), ("end", position(track.end_ms))]);
-    }
+    rows.extend([("start", position(track.start_ms)), ("end", position(track.end_ms))]);
     rows.extend(track.segue_ms.map(|ms| ("segue", position(ms))));
     rows.extend((track.gain_db.abs() > 0.0).then(|| ("gain", format!("{:+.1} dB", track.gain_db))));
     let silences = track.silences.iter().map(|it| format!("{} to {}", position(it.start_ms), position(it.end_ms)));
@@ -224,6 +221,7 @@ pub(super) mod tests {
             title: "One".into(),
             bytes: 5 << 20,
             length_ms: 185_000,
+            end_ms: 185_000,
             loudness_lufs: Some(-9.26),
             ..TrackInfo::default()
         };

@@ -68,8 +68,6 @@ fn entries(mount: &str, queue: &QueueReply, style: OutputStyle) -> String {
             "pin" => "(pinned)",
             "request" => "(request)",
             "file" => "(show)",
-            // Release 1.0.0 sends no kind.
-            _ if entry.is_jingle => "(jingle)",
             _ if entry.playlist.is_empty() => "(added)",
             _ => "",
         };
@@ -115,7 +113,7 @@ mod tests {
             artist: artist.into(),
             title: "One".into(),
             playlist: playlist.into(),
-            is_jingle: playlist == "ids",
+            kind: if playlist == "ids" { "insert" } else { "rotation" }.into(),
             length_ms: 185_000,
             starts_in_ms,
             ..QueueEntry::default()

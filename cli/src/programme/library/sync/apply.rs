@@ -50,13 +50,6 @@ fn objection(error: CliError) -> Result<String, CliError> {
     }
 }
 
-/// Fails unless the cluster's feature level allows every step, so that a sync never stops halfway. Below that level,
-/// there is no bin, and a node of release 1.0.0 would add a changed file as a second track.
-pub(super) async fn check_cluster(session: &Session) -> Result<(), CliError> {
-    let call = async |mut library: Library| library.edit_tracks(EditTracksRequest::default()).await;
-    session.call(WHAT, Effect::Reads, call).await.map(drop)
-}
-
 impl Pass<'_> {
     async fn list(&self, folder: &str, mount: Option<&str>) -> Result<Vec<TrackInfo>, CliError> {
         // This order is the cheapest for the node, and concurrent uploads do not shift its pages.

@@ -29,7 +29,6 @@ struct State {
     uploads: usize,
     folder_moves: usize,
     is_down: bool,
-    has_old_member: bool,
 }
 
 /// Stores a file's key without asking for its data. It cannot play files of one byte.
@@ -65,6 +64,9 @@ mock_library! {
         }
 
         async fn list_tracks(&self, request: Request<proto::ListTracksRequest>) -> RpcResult<proto::ListTracksReply> {
+            if self.0.lock().unwrap().is_down {
+                return Err(Status::unavailable("no leader"));
+            }
             let mut tracks = self.0.lock().unwrap().tracks.clone();
             tracks.retain(|track| request.get_ref().mount.as_ref().is_none_or(|mount| *mount == track.mount));
             let total = tracks.len().try_into().unwrap();
@@ -73,11 +75,6 @@ mock_library! {
 
         async fn edit_tracks(&self, request: Request<proto::EditTracksRequest>) -> RpcResult<proto::EditTracksReply> {
             let (request, mut state) = (request.into_inner(), self.0.lock().unwrap());
-            if state.is_down {
-                return Err(Status::unavailable("no leader"));
-            } else if state.has_old_member {
-                return Err(Status::failed_precondition("this needs feature level 9"));
-            }
             if let Some(proto::TrackEdit { paths, .. }) = request.edit {
                 if state.tracks.iter().any(|it| it.id != request.tracks[0] && paths.contains(&it.paths[0])) {
                     return Err(Status::already_exists("another track has the path"));
@@ -253,15 +250,6 @@ async fn given_track_is_not_uploaded_again() {
     let summary = passes(&mut job, 1).await;
     assert!(summary.is_complete() && summary.skipped[0].message.contains("/jazz"), "{summary:?}");
     assert_eq!(station.state.lock().unwrap().uploads, 2);
-}
-
-#[tokio::test]
-async fn low_feature_level_stops_a_sync_before_its_first_change() {
-    let station = Station::new(&["a.mp3"]);
-    station.state.lock().unwrap().has_old_member = true;
-    let error = station.job(&station.args("--yes")).run_once().await.unwrap_err();
-    assert!(error.to_string().contains("feature level 9"), "{error}");
-    assert_eq!(station.state.lock().unwrap().uploads, 0);
 }
 
 #[tokio::test]
