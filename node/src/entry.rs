@@ -36,7 +36,7 @@ pub fn main() -> ExitCode {
     }
     autoradio_cluster::tls::install_provider();
     let layers = match Layers::read() {
-        Ok(layers) => layers.without_new_errors(),
+        Ok(layers) => layers,
         Err(reason) => {
             log::print_error(reason);
             return ExitCode::FAILURE;

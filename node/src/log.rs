@@ -7,7 +7,6 @@
 mod fields;
 mod filter;
 mod json;
-mod old_targets;
 
 use std::{
     fmt::Display,

@@ -28,8 +28,6 @@ pub(super) struct Entry {
     /// The variable or key, as the file spells it.
     pub(super) name: String,
     pub(super) value: String,
-    /// Whether the earlier releases `ff069e2` and `5b3473c` could not parse this line, and so ignored it.
-    pub(super) was_unreadable: bool,
 }
 
 /// The variables set in the environment files.
@@ -72,7 +70,7 @@ impl EnvironmentFiles {
         for parsed in environment::parse(&TextFile::decode(bytes), Quotes::Anywhere) {
             let entry = parsed
                 .map_err(|error| Warning::mistake(format!("{path}:{}: {}", error.line, error.reason)))
-                .and_then(|assignment| self.entry_of(path, bytes, assignment));
+                .and_then(|assignment| self.entry_of(path, assignment));
             match entry {
                 Ok(entry) => {
                     let earlier = own.iter().rfind(|earlier| earlier.name == entry.name);
@@ -89,14 +87,12 @@ impl EnvironmentFiles {
         self.entries.extend(own.into_iter().rev());
     }
 
-    fn entry_of(&mut self, path: &str, bytes: &[u8], assignment: Assignment) -> Result<Entry, Warning> {
+    fn entry_of(&mut self, path: &str, assignment: Assignment) -> Result<Entry, Warning> {
         let Assignment { line, name, value, verbatim } = assignment;
         let location = format!("{path}:{line}");
         if !variable_names::is_known(&name) {
             return Err(variable_names::in_file(&location, &name));
         }
-        let verbatim = verbatim.filter(|_| was_readable(bytes, &name));
-        let was_unreadable = verbatim.is_none();
         // Earlier releases treated a trailing comment as part of the value. If a path with that full name exists, keep
         // using it, because it may hold the node's data.
         let existing = verbatim.map(|text| text.trim().to_owned());
@@ -113,18 +109,8 @@ impl EnvironmentFiles {
                 value.map_err(|error| Warning::mistake(format!("{location}: {name} is ignored: {}", error.reason)))?
             }
         };
-        Ok(Entry { location, name, value, was_unreadable })
+        Ok(Entry { location, name, value })
     }
-}
-
-/// Whether earlier releases could read the variable `name` from this file. They needed valid UTF-8, LF or CRLF line
-/// ends, and no byte order mark before the name.
-fn was_readable(bytes: &[u8], name: &str) -> bool {
-    let sets_it = |line: &str| {
-        let found = line.split_once('=').map_or("", |(found, _)| found.trim());
-        found.strip_prefix("export ").unwrap_or(found).trim() == name
-    };
-    std::str::from_utf8(bytes).is_ok_and(|text| text.lines().any(sets_it))
 }
 
 #[cfg(test)]

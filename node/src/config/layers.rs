@@ -1,12 +1,6 @@
 //! Merges the sources of options. In order of precedence: flags, the environment, `/etc/default`, `autoradio.toml`.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io::ErrorKind,
-    net::{IpAddr, SocketAddr, UdpSocket},
-    path::Path,
-};
+use std::{collections::BTreeMap, path::Path};
 
 use clap::{Parser, error::ContextKind};
 
@@ -96,48 +90,6 @@ impl Layers {
         self.words.iter().skip(self.sources.typed.len()).find_map(|word| word.strip_prefix(&flag))
     }
 
-    /// Ignores each configuration line that would prevent the node from starting, if earlier releases could not read
-    /// that line. Each ignored line produces a warning. This keeps an upgrade from breaking a configuration that
-    /// worked.
-    ///
-    /// If there are such lines, this may block on a DNS lookup.
-    #[must_use]
-    pub fn without_new_errors(self) -> Self {
-        let mut current = self.clone();
-        while current.origins.values().any(|entry| entry.was_unreadable) {
-            let Some((option, message)) = current.first_error() else { return current };
-            // Blame the line that set the invalid option. If earlier releases could read that line, assume a conflict
-            // with a line that they could not read, and blame that line instead.
-            let blamed = current.origins.get(&option).filter(|entry| entry.was_unreadable).cloned();
-            let Some(entry) = blamed.or_else(|| current.origins.values().find(|it| it.was_unreadable).cloned()) else {
-                break;
-            };
-            let mut sources = current.sources;
-            sources.files.entries.retain(|other| *other != entry);
-            let Entry { location, name, .. } = entry;
-            let reason = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
-            let reason = reason.strip_prefix(&format!("{location}: ")).unwrap_or(reason);
-            sources.files.warnings.push(Warning::mistake(format!("{location}: {name} is ignored: {reason}")));
-            current = sources.merge();
-        }
-        if current == self || current.first_error().is_some() { self } else { current }
-    }
-
-    /// The first invalid option, and the message about it.
-    fn first_error(&self) -> Option<(String, String)> {
-        match Cli::try_parse_from(&self.words).map(|cli| cli.command) {
-            Err(error) => Some((invalid_argument(&error).1, self.explain_usage(&error))),
-            Ok(CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. }) => {
-                let Err(error) = resolve(&options, &HostFacts::gather(&options)) else {
-                    let mut new = self.origins.iter().filter(|(_, entry)| entry.was_unreadable);
-                    return new.find_map(|(option, it)| Some((option.clone(), missing_resource(option, &it.value)?)));
-                };
-                Some((error.option.to_owned(), self.explain(&error)))
-            }
-            Ok(_) => None,
-        }
-    }
-
     /// Formats an invalid option. If a file set the option, the message names the file, the line and the variable.
     #[must_use]
     pub fn explain(&self, error: &ConfigError) -> String {
@@ -153,24 +105,6 @@ impl Layers {
         let ((shown, option), message) = (invalid_argument(error), error.to_string());
         let Some(Entry { location, name, .. }) = self.origins.get(&option) else { return message };
         format!("error: {location}: {}", message.trim_start_matches("error: ").replacen(&shown, name, 1))
-    }
-}
-
-/// Checks that this machine has the address or the file that an option's value names. Returns the problem, if any.
-fn missing_resource(option: &str, value: &str) -> Option<String> {
-    match option {
-        "cert-file" | "key-file" | "trusted-ca-file" => {
-            File::open(value).err().map(|error| format!("cannot read {value}: {error}"))
-        }
-        "listen-peer-urls" | "listen-client-urls" | "http-listen" | "https-listen" | "rtmp-listen" | "dns-listen" => {
-            let address = |part: &str| part.trim().trim_end_matches('/').rsplit('/').next()?.parse::<SocketAddr>().ok();
-            // Try port 0, because the running node may hold the real port.
-            let is_foreign =
-                |ip: &IpAddr| UdpSocket::bind((*ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
-            let ip = value.split(',').filter_map(address).map(|it| it.ip()).find(is_foreign)?;
-            Some(format!("no interface of this machine has the address {ip}"))
-        }
-        _ => None,
     }
 }
 
@@ -236,7 +170,7 @@ impl Sources {
 /// # Errors
 /// The configuration is invalid.
 pub fn reload() -> Result<Config, String> {
-    let layers = Layers::read()?.without_new_errors();
+    let layers = Layers::read()?;
     let cli = Cli::try_parse_from(&layers.words);
     match cli.map_err(|error| layers.explain_usage(&error).lines().next().unwrap_or_default().to_owned())?.command {
         CliCommand::Run(options) => {
@@ -297,35 +231,15 @@ mod tests {
             ("AUTORADIO_BWLIMIT=fast", "", "/default:1: invalid value 'fast' for 'AUTORADIO_BWLIMIT'"),
             ("", "\n\nhttp_listen = '80'", "/toml: line 3: http_listen sets --http-listen \"80\": expected ADDR:PORT"),
         ] {
-            let layers = layers(RUN, defaults.as_bytes(), toml, &[]).unwrap().without_new_errors();
-            let message = layers.first_error().unwrap().1;
+            let layers = layers(RUN, defaults.as_bytes(), toml, &[]).unwrap();
+            let message = match Cli::try_parse_from(&layers.words).map(|cli| cli.command) {
+                Err(error) => layers.explain_usage(&error),
+                Ok(CliCommand::Run(options)) => {
+                    layers.explain(&resolve(&options, &HostFacts::gather(&options)).err().unwrap())
+                }
+                Ok(_) => panic!("the command is run"),
+            };
             assert!(message.contains(expected), "{message}");
-        }
-    }
-
-    #[test]
-    fn foreign_address_that_earlier_releases_could_not_read_does_not_stop_the_node() {
-        let urls = |defaults: &[u8]| {
-            let layers = layers(RUN, defaults, "", &[]).unwrap().without_new_errors();
-            layers.added("listen-client-urls").map(str::to_owned)
-        };
-        assert_eq!(urls(b"# \xfc\nETCD_LISTEN_CLIENT_URLS=http://192.0.2.77:2379"), None);
-        assert!(urls(b"# \xfc\nETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:2379").is_some());
-        assert!(urls(b"ETCD_LISTEN_CLIENT_URLS=http://192.0.2.77:2379").is_some());
-        assert!(missing_resource("cert-file", "/nonexistent/cert.pem").is_some());
-    }
-
-    #[test]
-    fn invalid_line_that_earlier_releases_could_not_read_does_not_stop_the_node() {
-        for defaults in [
-            &b"AUTORADIO_BWLIMIT=fast\nETCD_NAME=n1 # gepr\xfcft"[..],
-            b"\xef\xbb\xbfAUTORADIO_BWLIMIT=fast\nETCD_NAME=n1",
-            b"AUTORADIO_BWLIMIT=fast # it's fine\nETCD_NAME=n1",
-        ] {
-            let layers = layers(RUN, defaults, "bwlimit = 7", &[]).unwrap().without_new_errors();
-            assert_eq!(layers.words[3..], ["--name=n1", "--bwlimit=7"]);
-            let [Warning { text, is_mistake: true }] = &layers.warnings[..] else { panic!("{layers:?}") };
-            assert!(text.contains("/default:1: AUTORADIO_BWLIMIT is ignored: invalid value 'fast'"), "{text}");
         }
     }
 }

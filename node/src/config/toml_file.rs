@@ -63,7 +63,7 @@ fn parse(path: &str, bytes: &[u8]) -> Result<TomlFile, String> {
         let value = word(&value).and_then(|word| check(&option, word));
         let value = value.map_err(|reason| format!("{location}: {name}: {reason}"))?;
         let variable = format!("AUTORADIO_{}", option.replace('-', "_").to_uppercase());
-        let entry = Entry { location, name, value, was_unreadable: false };
+        let entry = Entry { location, name, value };
         // TOML itself rejects a repeated key, but not the same key with dashes and with underscores.
         if let Some(Entry { location, name, .. }) = parsed.entries.insert(variable, entry.clone()) {
             let text =

@@ -2,8 +2,6 @@
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
-use super::old_targets;
-
 /// Dependencies that log only warnings and errors by default.
 const QUIET: [&str; 5] = ["h2", "hickory_server", "hyper", "tonic", "tower"];
 
@@ -45,7 +43,7 @@ pub(super) fn filter(spec: &str) -> (Targets, Vec<&str>) {
             (Some(_), None) => no_levels.push(word),
         }
     }
-    (old_targets::with_aliases(targets), no_levels)
+    (targets, no_levels)
 }
 
 #[cfg(test)]
@@ -70,45 +68,11 @@ mod tests {
     #[test]
     fn last_entry_for_a_module_wins() {
         let spec = "warn,TRACE,h2=trace, h2 = info,tonic,";
-        assert_eq!(max_level(spec, "autoradio_air"), Some(Level::TRACE));
+        assert_eq!(max_level(spec, "autoradio_http"), Some(Level::TRACE));
         assert_eq!(max_level(spec, "h2::codec"), Some(Level::INFO));
         assert_eq!(max_level(spec, "tonic"), Some(Level::TRACE));
         assert_eq!(max_level(spec, "hyper"), Some(Level::WARN));
-        assert_eq!(max_level("off", "autoradio_air"), None);
-    }
-
-    #[test]
-    fn old_module_names_select_the_same_code() {
-        let (debug, info) = (Some(Level::DEBUG), Some(Level::INFO));
-        for (entries, module, level) in [
-            ("autoradio_air=debug", "autoradio_http::server::source", debug),
-            ("autoradio_air=debug", "autoradio_events::webhooks", debug),
-            ("autoradio_air=debug", "autoradio_runtime::child::log", debug),
-            ("autoradio_air=debug", "autoradio_runtime::supervisor", info),
-            ("autoradio_air=debug", "autoradio_http::status_json", info),
-            ("autoradio_process=debug", "autoradio_runtime::supervisor", debug),
-            ("autoradio_process=debug", "autoradio_runtime::child::log", info),
-            ("autoradio_policy=debug", "autoradio_placement::balance", debug),
-            ("autoradio_policy=debug", "autoradio_http::status_json", debug),
-            ("autoradio_air::front=debug", "autoradio_http::server::hls", debug),
-            ("autoradio_air::front=debug", "autoradio_http::handover", info),
-            ("autoradio_node=debug", "autoradio_admin::mounts", debug),
-            ("autoradio_node=debug", "autoradio_node::daemon::startup", debug),
-            ("autoradio_node=debug", "autoradio_http::server", info),
-            ("autoradio_node::daemon=debug", "autoradio_etcd::server", debug),
-            ("autoradio_node::daemon=debug", "autoradio_admin::members_and_backups", debug),
-            ("autoradio_node::daemon::http=debug", "autoradio_etcd::watch", info),
-            ("autoradio_node::admin=debug", "autoradio_node::daemon", info),
-            ("autoradio_air::origin=debug", "autoradio_stream::origin::pump", debug),
-            ("autoradio_air::fabric::fork=debug", "autoradio_stream::replication::fork", debug),
-            ("autoradio_air::fabric::fork=debug", "autoradio_stream::replication::history", info),
-            ("autoradio_air::front=debug,autoradio_air=off", "autoradio_http::server", debug),
-            ("autoradio_air::front=debug,autoradio_air=off", "autoradio_stream::origin", None),
-            ("autoradio_http::server=debug,autoradio_air=off", "autoradio_http::server", debug),
-            ("autoradio_http=debug,autoradio_process=off", "autoradio_http::server", debug),
-        ] {
-            assert_eq!(max_level(entries, module), level, "{entries}: {module}");
-        }
+        assert_eq!(max_level("off", "autoradio_http"), None);
     }
 
     /// Regression: `AUTORADIO_LOG_LEVEL=warning` disabled all logging, including errors.
@@ -116,9 +80,9 @@ mod tests {
     fn invalid_level_is_reported_and_keeps_the_defaults() {
         assert_eq!(filter("warning, debug,h2=info,off,h2=loud,tonic=").1, ["warning", "h2=loud", "tonic="]);
         assert_eq!(filter("h2[conn]=debug").1, ["h2[conn]=debug"]);
-        assert_eq!(max_level("warn", "autoradio_air"), Some(Level::WARN));
-        for spec in ["warning", "h2=debug", "autoradio_air=loud", "autoradio_air=", ""] {
-            assert_eq!(max_level(spec, "autoradio_air"), Some(Level::INFO), "{spec}");
+        assert_eq!(max_level("warn", "autoradio_http"), Some(Level::WARN));
+        for spec in ["warning", "h2=debug", "autoradio_http=loud", "autoradio_http=", ""] {
+            assert_eq!(max_level(spec, "autoradio_http"), Some(Level::INFO), "{spec}");
         }
     }
 }

@@ -41,7 +41,7 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
         let before = seen.clone().and_then(Result::ok);
         let now = spawn_blocking(|| Layers::read_again(before)).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
-            let warnings = warnings(now.clone()).await;
+            let warnings = warnings(now.clone());
             if seen.is_some() {
                 tracing::info!("the configuration has changed; a cluster member applies it at its next start");
                 warnings.iter().for_each(|warning| tracing::warn!("{}", warning.text));
@@ -66,9 +66,8 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
 
 /// The warnings that the next start would log. An error in `autoradio.toml` that would prevent that start is returned
 /// as a warning too.
-async fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
-    let checked = spawn_blocking(|| layers.map(Layers::without_new_errors)).await;
-    match checked.unwrap_or_else(|error| Err(error.to_string())) {
+fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
+    match layers {
         Ok(layers) => layers.warnings,
         Err(reason) => {
             vec![Warning { text: format!("the next start of the node will fail: {reason}"), is_mistake: true }]

@@ -16,17 +16,11 @@ use sha2::{Digest, Sha256};
 
 use crate::{Json, Resource, Settings};
 
-/// The fields that 1.0.0 has, in the order in which it hashes them.
-const FIRST_SHOW_FIELDS: &str = "name description cover slots runs from until djs playlist relay_urls relay_allow_private \
-    repeat_of finish_track listen_again podcast expire_s author language category explicit";
-const FIRST_DJ_FIELDS: &str = "priority from_ms until_ms slots";
-
-/// The settings that are set, apart from those in `except`. A new setting therefore changes no tag until somebody sets
-/// it, and all nodes agree during an upgrade.
-fn set_fields<S: Settings>(settings: &S, except: &str) -> String {
+/// The settings that are set. A new setting therefore changes no tag until somebody sets it, and all nodes agree during
+/// an upgrade.
+fn set_fields<S: Settings>(settings: &S) -> String {
     let json = Json::of(settings);
-    let set =
-        json.given().filter(|(setting, value)| **value != false && !except.split(' ').any(|it| it == setting.field));
+    let set = json.given().filter(|(_, value)| **value != false);
     let sorted: BTreeMap<_, _> = set.map(|(setting, value)| (setting.field, value)).collect();
     sorted.into_iter().map(|(field, value)| format!(",{field}:{value}")).collect()
 }
@@ -37,11 +31,7 @@ pub struct ETag(String);
 
 impl ETag {
     fn of(value: &impl Serialize) -> Self {
-        Self::of_json(&serde_json::to_string(value).unwrap_or_default())
-    }
-
-    fn of_json(json: &str) -> Self {
-        let digest = Sha256::digest(json);
+        let digest = Sha256::digest(serde_json::to_string(value).unwrap_or_default());
         Self(format!("\"{}\"", HEXLOWER.encode(&digest[..12])))
     }
 
@@ -54,36 +44,31 @@ impl ETag {
     /// The tag of a DJ.
     #[must_use]
     pub fn of_dj(dj: &DjInfo) -> Self {
-        let first = serde_json::to_string(&(&dj.name, dj.priority, dj.from_ms, dj.until_ms, &dj.slots));
-        Self::of_json(&(first.unwrap_or_default() + &set_fields(&dj.to_settings(), FIRST_DJ_FIELDS)))
+        Self::of(&(&dj.name, set_fields(&dj.to_settings())))
     }
 
     /// The tag of a show. Cancelling or moving a broadcast does not change it.
     #[must_use]
     pub fn of_show(settings: Option<&ShowSettings>) -> Self {
-        let settings = settings.cloned().unwrap_or_default();
-        let json = Json::of(&settings);
-        let first: Vec<_> =
-            FIRST_SHOW_FIELDS.split(' ').map(|field| format!("\"{field}\":{}", json.object()[field])).collect();
-        Self::of_json(&format!("{{{}}}{}", first.join(","), set_fields(&settings, FIRST_SHOW_FIELDS)))
+        Self::of(&settings.map(set_fields))
     }
 
     /// The tag of a playlist. Tracks that are added to its folders do not change it.
     #[must_use]
     pub fn of_playlist(playlist: &Playlist) -> Self {
-        Self::of(&(&playlist.tracks, &playlist.folders, set_fields(&playlist.read(), "")))
+        Self::of(&(&playlist.tracks, &playlist.folders, set_fields(&playlist.read())))
     }
 
     /// The tag of a download. A new file does not change it.
     #[must_use]
     pub fn of_download(download: &Download) -> Self {
-        Self::of(&set_fields(&download.read(), ""))
+        Self::of(&set_fields(&download.read()))
     }
 
     /// The tag of an alert. It covers the whole URL, because only owners see it.
     #[must_use]
     pub fn of_alert(alert: &Alert) -> Self {
-        Self::of(&(alert.id, &alert.url, set_fields(&alert.read(), "")))
+        Self::of(&(alert.id, &alert.url, set_fields(&alert.read())))
     }
 
     /// The tag of a node.
