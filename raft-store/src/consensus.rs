@@ -87,8 +87,6 @@ pub struct Consensus {
     /// Cancelled at shutdown. Stops the background tasks and all outgoing RPCs.
     pub(crate) closing: CancellationToken,
     flusher: Arc<Mutex<Option<JoinHandle<()>>>>,
-    /// Whether this data folder was previously used by the first release of autoradio.
-    pub is_upgraded_from_first_release: bool,
 }
 
 impl std::fmt::Debug for Consensus {

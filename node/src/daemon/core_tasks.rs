@@ -16,7 +16,7 @@ use tokio::{
     sync::watch::{self, error::RecvError},
 };
 
-use super::{copied_folder_mark, startup};
+use super::{copied_folder_mark, old_peers, startup};
 use crate::{allocator, context::Context};
 
 /// Spawns the core tasks.
@@ -64,6 +64,13 @@ impl CoreTasks<'_> {
         let reconciling = (raft(), self.loads.clone());
         self.supervisor.supervise("membership reconciler", reconciling, |(raft, loads), stop| {
             membership::reconcile_membership(raft.clone(), loads.clone(), stop)
+        });
+        self.supervisor.supervise_to_completion("minimum feature level", self.context.clone(), |context, stop| {
+            Box::pin(async move {
+                if stop.run_until_cancelled(membership::reach_minimum_level(&context.raft)).await.is_some() {
+                    old_peers::record(&context.config).await;
+                }
+            })
         });
         self.supervisor
             .supervise("settings reconciler", raft(), |raft, stop| raft::reconcile_settings(raft.clone(), stop));

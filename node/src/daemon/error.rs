@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use autoradio_cluster::{
-    membership::{FIRST_RELEASE_UPGRADE, JoinError},
+    membership::{JoinError, UPGRADE_ADVICE},
     tls::TlsError,
 };
 use autoradio_machine::hex_id;
@@ -76,13 +76,10 @@ pub enum StartError {
     DuplicateNodeId(String),
     /// Peers still run a release that this version cannot share a cluster with.
     #[error(
-        "not starting, because the old version is running at {urls}: {FIRST_RELEASE_UPGRADE}. This node's data is \
-         unchanged, and the old version can be started on it again"
+        "not starting, because a version of autoradio before 1.1.0 is running at {urls}: {UPGRADE_ADVICE}. This \
+         node's data is unchanged, and the old version can be started on it again"
     )]
-    FirstReleasePeers {
-        /// The peer URLs of the nodes that run the old release.
-        urls: String,
-    },
+    OldPeers { urls: String },
     /// The node's keys or certificates cannot be created or loaded.
     #[error(transparent)]
     Trust(#[from] autoradio_cluster::trust::TrustError),

@@ -26,8 +26,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Bootstrap, StartError, client_port, core_tasks::CoreTasks, data_owner, fd_store, first_release, identity, ports,
-    ready, recover, startup, wrong_cluster,
+    Bootstrap, StartError, client_port, core_tasks::CoreTasks, data_owner, fd_store, identity, old_peers, ports, ready,
+    recover, startup, wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -113,10 +113,7 @@ impl Node {
             rtmp: ports::bind_all(&config.rtmp_listen, "RTMP sources", "--rtmp-listen").await?,
         };
         let found = identity::find(&config, &start).await?;
-        // Skip the version probe after a handover: it would delay listeners, and the first release has no handover.
-        if saved.revision == 0 {
-            first_release::check_peers(&config, &found.identity).await?;
-        }
+        old_peers::check(&config, &found.identity).await?;
         // After the probe, because a refused upgrade must leave the data folder unchanged.
         data_owner::claim(&config.data_dir, &found.identity, found.bootstrap.is_some())
             .map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
@@ -237,7 +234,6 @@ impl Core {
             ..Options::new(identity::raft_dir(&config))
         };
         let consensus = Consensus::open(options, found.identity.clone(), transport, observer.clone()).await?;
-        first_release::record_if_done(&config, &consensus).await;
         // Publish the state once, because the entries on disk were applied before the observer was watching.
         consensus.read(|machine| observer.publish(machine));
         let (identity, quota_bytes) = (found.identity.clone(), config.keeping.quota_bytes);

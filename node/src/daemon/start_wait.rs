@@ -25,12 +25,10 @@ pub(super) fn is_starting(node: &NodeState) -> bool {
     }
 }
 
-/// Whether a new cluster is about to leave the first feature level. That needs all its members, so one that stays
-/// away delays requests only just after this node's start.
+/// Whether a new or upgraded cluster is about to reach the minimum feature level. A cluster that stays below it delays
+/// requests only just after this node's start.
 pub(super) fn is_forming(context: &Context) -> bool {
-    let view = context.view.now();
-    context.raft.read(Machine::level) == Level::FIRST
-        && (context.metrics.life.uptime() < START_TIMEOUT || view.loads.len() == view.catalog.members.len())
+    context.raft.read(Machine::level) < Level::MINIMUM && context.metrics.life.uptime() < START_TIMEOUT
 }
 
 /// Delays each request to these services while `must_wait` holds. Services that are added later do not wait.

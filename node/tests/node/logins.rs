@@ -8,7 +8,7 @@ use autoradio_admin::logins::{
 };
 use autoradio_cluster::peer::endpoint;
 use autoradio_launcher::Settled;
-use autoradio_machine::{Access, Command, DeleteRequest, Level, Machine};
+use autoradio_machine::{Access, Command, DeleteRequest, Machine};
 use autoradio_proto::admin::{
     AddUserRequest, AuditRequest, CreateApiTokenRequest, CreateConsoleLinkRequest, CreateDjRequest, DeleteDjRequest,
     DjInfo, ListApiTokensRequest, RevokeApiTokenRequest, admin_client::AdminClient, logins_client::LoginsClient,
@@ -23,10 +23,8 @@ use crate::{
 
 const FROM: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
-async fn start(nodes: usize, level: Level) -> (Cluster, Channel) {
-    let cluster = Cluster::start_with(nodes, |_, config| config.level = level).await;
-    let is_raised = || cluster.running().all(|context| context.raft.read(Machine::level) == level);
-    eventually("the feature level has risen", async || is_raised().then_some(())).await;
+async fn start(nodes: usize) -> (Cluster, Channel) {
+    let cluster = Cluster::start(nodes).await;
     let channel = endpoint(&cluster.configs[0].client_urls[0]).expect("it is a URL").connect_lazy();
     (cluster, channel)
 }
@@ -38,7 +36,7 @@ async fn add_user(channel: &Channel, name: &str, role: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sessions_are_shared_by_all_nodes_and_outlive_the_majority() {
-    let (mut cluster, channel) = start(2, Level::LATEST).await;
+    let (mut cluster, channel) = start(2).await;
     let (first, second) = (cluster.context(0).raft.clone(), cluster.context(1).raft.clone());
     let mut logins = LoginsClient::new(channel.clone());
     let url = logins.create_console_link(CreateConsoleLinkRequest {}).await.unwrap().into_inner().url;
@@ -71,7 +69,7 @@ async fn sessions_are_shared_by_all_nodes_and_outlive_the_majority() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn api_token_has_its_role_until_it_is_revoked() {
-    let (cluster, channel) = start(1, Level::LATEST).await;
+    let (cluster, channel) = start(1).await;
     let (raft, mut logins) = (&cluster.context(0).raft, LoginsClient::new(channel.clone()));
     let wanted =
         CreateApiTokenRequest { name: "cron".into(), role: "operator".into(), prefix: "/dj/".into(), valid_s: 0 };
@@ -110,7 +108,7 @@ async fn api_token_has_its_role_until_it_is_revoked() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn password_tells_a_dj_from_a_user_of_the_same_name() {
-    let (cluster, channel) = start(1, Level::LATEST).await;
+    let (cluster, channel) = start(1).await;
     let (raft, mut admin) = (&cluster.context(0).raft, AdminClient::new(channel.clone()));
     let user_password = add_user(&channel, "anna", "owner").await;
     admin.create_mount(create("/live.mp3")).await.unwrap();
@@ -130,16 +128,5 @@ async fn password_tells_a_dj_from_a_user_of_the_same_name() {
     }
     admin.delete_dj(DeleteDjRequest { mount: "/live.mp3".into(), name: "anna".into() }).await.unwrap();
     assert_eq!((user.is_current(raft), dj.is_current(raft)), (true, false));
-    cluster.shutdown().await;
-}
-
-/// An older node would stop at a login command in its log.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_login_is_proposed_before_all_nodes_support_it() {
-    let (cluster, channel) = start(1, Level::SIXTH).await;
-    let password = add_user(&channel, "olga", "owner").await;
-    let login = log_in_with_password(&cluster.context(0).raft, "olga", &password, None, FROM).await;
-    let link = LoginsClient::new(channel).create_console_link(CreateConsoleLinkRequest {}).await;
-    assert_eq!([code(login), code(link)], [Code::FailedPrecondition; 2]);
     cluster.shutdown().await;
 }

@@ -15,6 +15,7 @@ mod listener_accounts;
 mod logins;
 mod members_and_backups;
 mod odd_input;
+mod old_peers;
 mod peer_access;
 mod people;
 mod process;

@@ -15,7 +15,7 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use crate::support::{Cluster, config, config_with_socket, eventually, http_get};
+use crate::support::{Cluster, config, config_with_socket, eventually, http_get, put};
 
 pub(crate) fn by_socket(config: &Config) -> Channel {
     let path = config.admin_socket.clone().expect("the test has a socket");
@@ -93,7 +93,8 @@ async fn static_member_list_forms_one_cluster() {
     let mut admin = AdminClient::connect(nodes[2].context().config.client_urls[0].clone()).await.unwrap();
     eventually("the cluster is formed", async || nodes[2].context().raft.read(Machine::cluster_id)).await;
     admin.status(StatusRequest {}).await.unwrap();
-    assert_eq!(nodes[2].context().raft.read(Machine::level), Level::LATEST);
+    put(nodes[2].context(), "first", "1").await;
+    assert!(nodes[2].context().raft.read(Machine::level) >= Level::MINIMUM);
     eventually("all know all", async || {
         nodes.iter().all(|node| node.context().raft.catalog().members.len() == 3).then_some(())
     })

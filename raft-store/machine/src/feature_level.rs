@@ -4,9 +4,13 @@
 //! command, field, limit or rule) is therefore used only from a level that every member supports. The leader raises the
 //! cluster's level when all members support a higher level. The level is never lowered.
 //!
+//! The daemon proposes only [`Command::forms_cluster`] commands below [`Level::MINIMUM`]. The lower levels matter only
+//! to `apply`, which must replay old logs with their original results.
+//!
 //! When you change this crate:
-//! - Never add to a level that a release has: `scripts/releases.txt` lists those. All changes up to the next release
-//!   share one new level.
+//! - Never add to a level that a release has: `scripts/releases.txt` lists those. The commit that first needs a new
+//!   level opens it, and all changes up to the next release share it. A release opens no level, because raising a
+//!   cluster to an empty one would take away the way back for nothing.
 //! - Leave existing commands and their fields unchanged. Add a variant at the end, with that level
 //!   ([`Command::level`]).
 //! - Validate user input before it is proposed ([`Machine::check_values`]), on the node that receives it.
@@ -58,10 +62,12 @@ impl Level {
     /// further kinds of inserts, queues get pins and listeners' requests, and tracks can be fetched from URLs.
     /// Mounts get aliases.
     pub const NINTH: Self = Self(9);
-    /// The level of all changes after 1.1.0, up to the next release.
+    /// The level of release `1f058480`. It adds nothing.
     pub const TENTH: Self = Self(10);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::TENTH;
+    /// The level of 1.1.0, the oldest release that may share a cluster with this version.
+    pub const MINIMUM: Self = Self::NINTH;
 
     /// The level after this one.
     #[must_use]
@@ -126,6 +132,21 @@ impl Command {
             }),
         }
     }
+
+    /// Whether the command creates the cluster, changes its members or their trust, or raises its level.
+    #[must_use]
+    pub fn forms_cluster(&self) -> bool {
+        matches!(
+            self.inner(),
+            Self::Init(_)
+                | Self::MemberAdd(_)
+                | Self::MemberUpdate(_)
+                | Self::MemberRemove { .. }
+                | Self::Trust(_)
+                | Self::MemberLevel { .. }
+                | Self::Raise { .. }
+        )
+    }
 }
 
 impl Machine {
@@ -146,6 +167,25 @@ impl Machine {
     /// [`Refusal::LevelTooLow`].
     pub fn require_level(&self, needed: Level) -> Result<(), Refusal> {
         if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
+    }
+
+    /// Checks that the cluster has reached [`Level::MINIMUM`].
+    ///
+    /// # Errors
+    /// [`Refusal::MemberTooOld`] names a member that holds the level back; otherwise [`Refusal::LevelTooLow`].
+    pub fn require_minimum_level(&self) -> Result<(), Refusal> {
+        self.require_level(Level::MINIMUM).map_err(|too_low| {
+            let behind = self.catalog.members.values().filter(|member| self.level_of(member.id) < Level::MINIMUM);
+            // Prefer a member that has reported its level to one that has never started.
+            let blamed = behind.max_by_key(|member| self.level_of(member.id));
+            blamed.map_or(too_low, |member| too_old(member, self.level_of(member.id), Level::MINIMUM))
+        })
+    }
+
+    /// The members that have not reported that they support [`Level::MINIMUM`].
+    #[must_use]
+    pub fn members_below_minimum_level(&self) -> Vec<NodeId> {
+        self.catalog.members.keys().copied().filter(|id| self.level_of(*id) < Level::MINIMUM).collect()
     }
 
     /// The level that a member supports; the first level if it has not reported one.
@@ -234,6 +274,21 @@ mod tests {
         assert!(matches!(back, Refusal::MemberTooOld { .. }), "{back}");
         let read = Machine::from_snapshot(&machine.to_snapshot()).unwrap();
         assert_eq!((read.level(), &read), (second, &machine));
+    }
+
+    #[test]
+    fn error_below_the_minimum_level_names_a_member_that_holds_it_back() {
+        let mut machine = machine();
+        machine.apply(2, &Command::MemberLevel { id: 1, level: Level::EIGHTH }).result.unwrap();
+        assert_eq!(machine.members_below_minimum_level(), [1, 2]);
+        let refused = machine.require_minimum_level().unwrap_err();
+        assert!(refused.to_string().starts_with("host1"), "{refused}");
+        for id in [1, 2] {
+            machine.apply(2 + id, &Command::MemberLevel { id, level: Level::MINIMUM }).result.unwrap();
+        }
+        assert!(matches!(machine.require_minimum_level(), Err(Refusal::LevelTooLow { .. })));
+        machine.apply(5, &Command::Raise { to: Level::MINIMUM }).result.unwrap();
+        assert_eq!(machine.require_minimum_level(), Ok(()));
     }
 
     #[test]

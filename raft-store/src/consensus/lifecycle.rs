@@ -148,7 +148,7 @@ impl Consensus {
         let (full_peers, closing) = (FullPeers::default(), CancellationToken::new());
         let (disk_waits, last_proposal, log_end, votes) =
             (log.waits(), log.last_proposal(), log.end(), Votes::default());
-        let (outdated, is_upgraded_from_first_release) = (state.outdated.clone(), log.is_upgraded_from_first_release());
+        let outdated = state.outdated.clone();
         let quorum =
             Quorum::new(options, transport.clone(), log.last_ballot().map_err(|e| startup_error(&options.dir, &e))?);
         let network = Network {
@@ -196,7 +196,6 @@ impl Consensus {
             full_peers,
             closing,
             flusher,
-            is_upgraded_from_first_release,
         };
         let (heartbeat_task, election_task) =
             (critical_tasks.register("the heartbeat task"), critical_tasks.register("the election task"));

@@ -58,7 +58,7 @@ impl LogStore {
     }
 
     /// Whether this data folder was previously used by autoradio's first release.
-    pub(crate) fn is_upgraded_from_first_release(&self) -> bool {
+    fn is_upgraded_from_first_release(&self) -> bool {
         self.boundary().is_some_and(|boundary| boundary.last.is_some())
     }
 

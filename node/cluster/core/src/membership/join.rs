@@ -14,8 +14,10 @@ use futures_util::future::BoxFuture;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
-    FIRST_RELEASE_UPGRADE, first_release::runs_first_release, join_limits::JoinLimits,
-    missing_voters::describe_unreachable_voters, token_join,
+    join_limits::JoinLimits,
+    missing_voters::describe_unreachable_voters,
+    old_peers::{BELOW_CLUSTER_LEVEL, BELOW_MINIMUM_LEVEL, UPGRADE_ADVICE, old_node_request},
+    token_join,
 };
 use crate::{
     caller::Requester,
@@ -92,12 +94,12 @@ pub enum JoinError {
         /// The member's peer URL.
         url: String,
     },
-    /// The cluster runs the first release, which this version cannot join.
-    #[error("cannot join {url}: {FIRST_RELEASE_UPGRADE}")]
-    FirstRelease {
-        /// The member's peer URL.
-        url: String,
-    },
+    #[error(
+        "cannot join {url}: its cluster is below feature level {level}, because a member runs a version of autoradio \
+        before 1.1.0 or has never started: {UPGRADE_ADVICE}",
+        level = Level::MINIMUM
+    )]
+    OldCluster { url: String },
     /// The cluster rejected the request.
     #[error("{url} refused: {reason}")]
     Refused {
@@ -158,10 +160,16 @@ pub fn request_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a,
 
 /// Sends the join request and classifies a failure as permanent or retryable.
 pub(crate) async fn send_join(url: String, channel: Channel, request: JoinRequest) -> Result<JoinReply, JoinError> {
-    if runs_first_release(channel.clone()).await {
-        return Err(JoinError::FirstRelease { url });
-    }
-    match tokio::time::timeout(RESPONSE_TIMEOUT, JoinClient::new(channel).join(request)).await {
+    let mut client = JoinClient::new(channel);
+    // Ask as an old node first, because an old cluster would admit this node.
+    let response = match tokio::time::timeout(RESPONSE_TIMEOUT, client.join(old_node_request())).await {
+        Ok(Err(status)) if status.code() == Code::InvalidArgument => return Err(JoinError::OldCluster { url }),
+        Ok(Err(status)) if [BELOW_CLUSTER_LEVEL, BELOW_MINIMUM_LEVEL].contains(&status.code()) => {
+            tokio::time::timeout(RESPONSE_TIMEOUT, client.join(request)).await
+        }
+        failed => failed,
+    };
+    match response {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
         // Treat a status that has a source as "unreachable": it is a local transport error, not a response from the
         // member.
@@ -248,28 +256,25 @@ impl Join for JoinService {
 }
 
 impl JoinService {
-    /// Rejects a node whose version does not support the cluster's feature level.
+    /// Rejects a node whose version does not support the cluster's feature level, or the minimum level.
     fn check_level(&self, request: &JoinRequest) -> Result<(), Status> {
         let (level, supported_level) = (self.raft.read(Machine::level), Level::of(request.level));
-        // Reject joins until an upgrade from the first release is complete. A new node would not know that it must
-        // reject members that still run that release.
-        if level == Level::FIRST && self.raft.consensus().is_upgraded_from_first_release && !request.name.is_empty() {
-            return Err(Status::unavailable(
-                "the cluster's upgrade from the first release is not complete: upgrade and start every member, \
-                 or remove the members that no longer exist (radioctl node remove)",
-            ));
-        }
+        let needed = level.max(Level::MINIMUM);
         // A request without a name is a probe and must fail with `InvalidArgument`. Otherwise the prober concludes that
         // there is no cluster and creates one.
-        if supported_level >= level || request.name.is_empty() {
+        if supported_level >= needed || request.name.is_empty() {
             return Ok(());
         }
         let theirs = if request.version.is_empty() { "(unknown version)" } else { &request.version };
-        Err(Status::failed_precondition(format!(
-            "autoradio {theirs} is too old for this cluster: it supports feature level {supported_level}, but \
-             the cluster requires level {level}. Install the version that the members run ({}), and join again",
-            env!("CARGO_PKG_VERSION")
-        )))
+        let code = if level >= Level::MINIMUM { BELOW_CLUSTER_LEVEL } else { BELOW_MINIMUM_LEVEL };
+        Err(Status::new(
+            code,
+            format!(
+                "autoradio {theirs} is too old for this cluster: it supports feature level {supported_level}, but \
+             the cluster requires level {needed}. Install the version that the members run ({}), and join again",
+                env!("CARGO_PKG_VERSION")
+            ),
+        ))
     }
 
     /// Waits until this node's member list is current. Without a majority, the error names the unreachable voters.

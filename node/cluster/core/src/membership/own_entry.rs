@@ -37,8 +37,9 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
         let mut catalog = raft.watch_catalog();
         let mut wire = raft.peers().keyring().watch_tls_mode();
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
-        let mut options_checked = false;
+        let (mut leaders, mut options_checked) = (raft.watch_leader(), false);
         loop {
+            leaders.mark_unchanged();
             let peer_urls = peer_urls(&own, wire.latest());
             let known = catalog.latest().members.get(&raft.node_id()).cloned();
             let address_changed = known.as_ref().is_some_and(|member| addresses_differ(&member.peer_urls, &peer_urls));
@@ -71,8 +72,11 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot update this node's entry in the member list; retrying");
-                    if stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await.is_none() {
-                        return;
+                    // Retry at once with a new leader, because other writes may be waiting for this node's level.
+                    tokio::select! {
+                        () = stop.cancelled() => return,
+                        Ok(()) = leaders.changed() => {}
+                        () = tokio::time::sleep(backoff.next_delay()) => {}
                     }
                 }
             }

@@ -2,7 +2,10 @@
 //! (`docs/architecture.md`).
 //! A node that takes over an address must never be mistaken for the address's previous owner.
 
+use std::sync::LazyLock;
+
 use autoradio_machine::{ClusterId, NodeId};
+use autoradio_runtime::connection_limits::LogThrottle;
 use autoradio_store::Identity;
 use tonic::{Request, Status, metadata::AsciiMetadataValue, service::Interceptor};
 
@@ -14,11 +17,6 @@ const CLUSTER: &str = "autoradio-cluster";
 pub const CLUSTER_ID_MISMATCH: &str = "etcdserver: cluster ID mismatch";
 
 const TARGET: &str = "autoradio-target";
-/// The header in which the first release (commits `ff069e2` and `5b3473c`) sends and expects the caller's node id.
-const FROM: &str = "autoradio-from";
-/// A second header for the caller's node id. The first release (commits `ff069e2` and `5b3473c`) neither sends nor
-/// reads this header. An upgraded node sends its id only in this header, so that it exchanges no log entries with a
-/// peer that still runs the first release.
 const SENDER: &str = "autoradio-sender";
 
 /// Client interceptor that adds the ids of the cluster, the target node and the sending node to every request.
@@ -27,23 +25,13 @@ pub struct Envelope {
     cluster: AsciiMetadataValue,
     target: AsciiMetadataValue,
     from: AsciiMetadataValue,
-    excludes_earlier_releases: bool,
 }
 
 impl Envelope {
     /// Creates the interceptor for calls from `me` to `target`.
     #[must_use]
     pub fn new(me: &Identity, target: NodeId) -> Self {
-        Self {
-            cluster: hex(me.cluster_id),
-            target: hex(target),
-            from: hex(me.node_id),
-            excludes_earlier_releases: false,
-        }
-    }
-
-    pub(crate) fn excluding_earlier_releases(self, excludes_earlier_releases: bool) -> Self {
-        Self { excludes_earlier_releases, ..self }
+        Self { cluster: hex(me.cluster_id), target: hex(target), from: hex(me.node_id) }
     }
 }
 
@@ -57,9 +45,6 @@ impl Interceptor for Envelope {
         metadata.insert(CLUSTER, self.cluster.clone());
         metadata.insert(TARGET, self.target.clone());
         metadata.insert(SENDER, self.from.clone());
-        if !self.excludes_earlier_releases {
-            metadata.insert(FROM, self.from.clone());
-        }
         Ok(request)
     }
 }
@@ -73,7 +58,6 @@ pub struct CallFrom(pub NodeId);
 pub(crate) struct CheckEnvelope {
     pub(crate) cluster_id: ClusterId,
     pub(crate) node_id: NodeId,
-    pub(crate) excludes_earlier_releases: bool,
 }
 
 impl Interceptor for CheckEnvelope {
@@ -85,7 +69,6 @@ impl Interceptor for CheckEnvelope {
         let missing =
             || Status::failed_precondition("a request between nodes must name its cluster, target and sender");
         let (cluster, target) = (read(CLUSTER).ok_or_else(missing)?, read(TARGET).ok_or_else(missing)?);
-        let from = read(SENDER).or(read(FROM)).ok_or_else(missing)?;
         if cluster != self.cluster_id {
             let (own, mismatch) = (self.cluster_id, CLUSTER_ID_MISMATCH);
             let text =
@@ -96,17 +79,23 @@ impl Interceptor for CheckEnvelope {
             let text = format!("this is node {:x}, but the request is for node {target:x}", self.node_id);
             return Err(Status::failed_precondition(text));
         }
-        if self.excludes_earlier_releases && read(SENDER).is_none() {
-            return Err(Status::failed_precondition(
-                "this cluster was upgraded from the first release, and the calling node runs an earlier version; \
-                 upgrade the calling node",
-            ));
-        }
         let caller = ConnectionInfo::of(request.extensions()).map(|met| met.caller);
+        let from = read(SENDER).ok_or_else(|| reject_old_caller(caller))?;
         check_caller(caller, PeerName { cluster_id: cluster, node_id: from })?;
         request.extensions_mut().insert(CallFrom(from));
         Ok(request)
     }
+}
+
+/// Only the first two builds of 0.1.0 omit the [`SENDER`] header. They reject this version's requests in turn.
+fn reject_old_caller(caller: Option<Caller>) -> Status {
+    static THROTTLE: LazyLock<LogThrottle> = LazyLock::new(LogThrottle::default);
+    if let Some(caller) = caller.filter(|_| THROTTLE.is_due()) {
+        tracing::warn!(from = %caller.addr.ip(), "rejected a request from a node that runs autoradio 0.1.0; upgrade that node");
+    }
+    Status::failed_precondition(
+        "the request does not name its sender, so the calling node runs autoradio 0.1.0; upgrade it",
+    )
 }
 
 /// Checks that the certificate matches the claimed sender. A plaintext connection passes this check, because `accept`
@@ -135,7 +124,7 @@ mod tests {
     const ADDR: std::net::SocketAddr =
         std::net::SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 1);
 
-    const CHECK: CheckEnvelope = CheckEnvelope { cluster_id: 0xc1, node_id: 2, excludes_earlier_releases: false };
+    const CHECK: CheckEnvelope = CheckEnvelope { cluster_id: 0xc1, node_id: 2 };
 
     async fn check(caller: Identity, target: NodeId) -> Result<CallFrom, String> {
         let mut request = Envelope::new(&caller, target).call(Request::new(())).unwrap();
@@ -165,14 +154,12 @@ mod tests {
     }
 
     #[test]
-    fn a_node_upgraded_from_the_first_release_exchanges_no_calls_with_earlier_ones() {
-        let envelope = Envelope::new(&Identity { cluster_id: 0xc1, node_id: 1 }, 2);
-        let call = |excludes| envelope.clone().excluding_earlier_releases(excludes).call(Request::new(())).unwrap();
-        assert!(call(false).metadata().contains_key(FROM) && !call(true).metadata().contains_key(FROM));
-        let mut earlier = call(false);
-        earlier.metadata_mut().remove(SENDER);
-        let refused = CheckEnvelope { excludes_earlier_releases: true, ..CHECK }.call(earlier).unwrap_err();
-        assert!(refused.message().contains("upgrade the calling node"), "{refused}");
+    fn caller_without_a_sender_header_is_told_to_upgrade() {
+        let mut envelope = Envelope::new(&Identity { cluster_id: 0xc1, node_id: 1 }, 2);
+        let mut request = envelope.call(Request::new(())).unwrap();
+        request.metadata_mut().remove(SENDER);
+        let refused = CHECK.clone().call(request).unwrap_err();
+        assert!(refused.message().contains("runs autoradio 0.1.0; upgrade it"), "{refused}");
     }
 
     #[test]

@@ -1,13 +1,6 @@
 //! Pooled connections to the other nodes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::nodes::link::{self, Link};
@@ -54,7 +47,6 @@ struct Inner {
     reachability: Reachability,
     /// Whether a member has reported that this node was removed.
     removed: watch::Sender<bool>,
-    excludes_earlier_releases: AtomicBool,
 }
 
 /// The two connections to one node, and the call stream on the control connection.
@@ -96,24 +88,7 @@ impl Peers {
         catalog: watch::Receiver<Catalog>,
     ) -> Self {
         let (lanes, reachability, removed) = (Mutex::default(), Reachability::default(), watch::Sender::new(false));
-        let excludes_earlier_releases = AtomicBool::new(false);
-        Self {
-            inner: Arc::new(Inner {
-                me,
-                keyring,
-                initial_urls,
-                catalog,
-                lanes,
-                reachability,
-                removed,
-                excludes_earlier_releases,
-            }),
-        }
-    }
-
-    /// Makes all further RPCs use an envelope that earlier releases reject.
-    pub(crate) fn exclude_earlier_releases(&self) {
-        self.inner.excludes_earlier_releases.store(true, Ordering::Release);
+        Self { inner: Arc::new(Inner { me, keyring, initial_urls, catalog, lanes, reachability, removed }) }
     }
 
     /// This node's certificates and keys.
@@ -217,9 +192,7 @@ impl Peers {
     }
 
     pub(crate) fn client_over(&self, channel: Channel, node: NodeId) -> Client {
-        let excludes = self.inner.excludes_earlier_releases.load(Ordering::Acquire);
-        let envelope = Envelope::new(&self.inner.me, node).excluding_earlier_releases(excludes);
-        let client = PeerClient::with_interceptor(channel, envelope);
+        let client = PeerClient::with_interceptor(channel, Envelope::new(&self.inner.me, node));
         client.max_decoding_message_size(MESSAGE_MAX_BYTES).max_encoding_message_size(MESSAGE_MAX_BYTES)
     }
 

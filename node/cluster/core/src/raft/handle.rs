@@ -68,9 +68,6 @@ impl RaftHandle {
         quota_bytes: u64,
         configured_settings: Settings,
     ) -> Self {
-        if consensus.is_upgraded_from_first_release {
-            peers.exclude_earlier_releases();
-        }
         let started_ms = consensus.now_ms();
         let inner = Arc::new_cyclic(|inner: &Weak<Inner>| {
             let handle = inner.clone();
@@ -116,17 +113,18 @@ impl RaftHandle {
     /// Like [`RaftHandle::propose`], but borrows the command so that the caller can retry it.
     pub(super) async fn propose_ref(&self, command: &Command) -> Result<ProposalResult, RaftError> {
         let pending = self.inner.proposals.begin();
-        let proposed = self.propose_within_quota(command).await;
+        let proposed = self.propose_checked(command).await;
         pending.end(proposed.as_ref().err());
         proposed
     }
 
-    async fn propose_within_quota(&self, command: &Command) -> Result<ProposalResult, RaftError> {
+    async fn propose_checked(&self, command: &Command) -> Result<ProposalResult, RaftError> {
+        self.await_minimum_level(command).await?;
         self.admit(command).await?;
         self.propose_admitted(command).await
     }
 
-    /// Like [`RaftHandle::propose`], but without the quota check.
+    /// Like [`RaftHandle::propose`], but without the checks of the feature level and the quota.
     pub(super) async fn propose_admitted(&self, command: &Command) -> Result<ProposalResult, RaftError> {
         // If the leader is replaced before it responds, the outcome is unknown.
         let on_replaced = || Err(RaftError::LeaderReplaced);

@@ -10,6 +10,7 @@ mod forward;
 mod handle;
 mod lease_clock;
 mod lease_expiry;
+mod level_gate;
 mod node_lease;
 mod observer;
 mod proposals;

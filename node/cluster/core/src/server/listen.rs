@@ -67,11 +67,7 @@ pub fn serve(
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     Box::pin(async move {
-        let check = CheckEnvelope {
-            cluster_id: raft.cluster_id(),
-            node_id: raft.node_id(),
-            excludes_earlier_releases: raft.consensus().is_upgraded_from_first_release,
-        };
+        let check = CheckEnvelope { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
         let service = PeerService {
             raft: raft.clone(),
             loads,

@@ -58,7 +58,7 @@ fn call_peer(cluster: &Cluster, method: &str, pair: Option<(&str, &str)>) -> (i3
     let identity_headers = [
         format!("autoradio-cluster: {}", status["cluster_id"].as_str().unwrap_or_default()),
         format!("autoradio-target: {}", id("host1")),
-        format!("autoradio-from: {}", id("host2")),
+        format!("autoradio-sender: {}", id("host2")),
     ];
     line.extend(identity_headers.iter().flat_map(|header| ["--header", header.as_str()]));
     if let Some((cert, key)) = pair {
