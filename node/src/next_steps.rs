@@ -16,7 +16,7 @@ use crate::{
     log::{print_error, print_output},
 };
 
-/// How long a new cluster may take to reach the feature level that logins need.
+/// How long a new cluster may take to accept its first request.
 const LINK_TIMEOUT: Duration = Duration::from_secs(10);
 const LINK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long `init` waits for the first certificate. An order takes a few seconds.
@@ -67,7 +67,7 @@ async fn await_certificate(admin_socket: &Path) -> anyhow::Result<()> {
         // A daemon that is still starting gets another request.
         if let Ok(reply) = client.show_certificate(ShowCertificateRequest {}).await.map(tonic::Response::into_inner) {
             let Some(acme) = reply.acme.filter(|_| reply.certificate.is_none()) else { return Ok(()) };
-            // A new cluster reports a problem until it has reached the feature level of HTTP-01.
+            // A new cluster may report a problem before its first attempt.
             let has_failed = acme.failures > 0 || acme.delegation == "failed" || started.elapsed() > LINK_TIMEOUT;
             anyhow::ensure!(acme.problem.is_empty() || !has_failed, "{}", acme.problem);
         } else if started.elapsed() > LINK_TIMEOUT {

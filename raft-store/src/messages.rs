@@ -62,9 +62,6 @@ pub(crate) struct SnapshotChunk {
 pub(crate) enum RemoteError {
     #[error("the node lacks the start of the snapshot")]
     Snapshot(ChunkError),
-    /// Only releases before 1.1.0 send this. The cause follows it, and is not decoded.
-    #[error("the node's consensus has stopped")]
-    Stopped,
 }
 
 /// Why a follower rejected a [`SnapshotChunk`].
@@ -156,10 +153,5 @@ mod tests {
         assert_layout(&Response::Ok(vote), &[1, 0, 3, 2, 1]);
         let mismatch = ChunkError::Mismatch { expected: ("s".into(), 0), received: ("s".into(), 9) };
         assert_layout(&Response::<Vote>::Err(RemoteError::Snapshot(mismatch)), &[1, 1, 0, 0, 1, 115, 0, 1, 115, 9]);
-    }
-
-    #[test]
-    fn fatal_error_of_an_earlier_release_is_understood() {
-        assert_eq!(decode::<Response<Vote>>(&[1, 1, 1, 1]), Ok(Err(RemoteError::Stopped)));
     }
 }

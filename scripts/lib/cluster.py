@@ -177,7 +177,6 @@ class Cluster:
             self.options[host] |= {"listen-peer-urls": url, "initial-advertise-peer-urls": url}
             self.options[host]["initial-cluster"] = ",".join(f"host{n}={peer}" for n, peer in peers.items())
             self.start(host)
-        # A new cluster needs a moment to reach the feature level of this setting.
         wait_until("the cluster accepts changes", lambda: self.radioctl("cluster", "set", "public-metrics", "true"))
         self.wait_until_healthy()
 

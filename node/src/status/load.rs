@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_cluster::trust;
 use autoradio_library::Library;
-use autoradio_machine::{Level, Machine, MountName};
+use autoradio_machine::MountName;
 use autoradio_placement::{DiskLoad, Load, MountLoad};
 use autoradio_recording::Recordings;
 
@@ -76,7 +76,6 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         rejected_sources: metrics.stream.rejections.recent(),
         relay_failures: ctx.http.logs.shows().relay_failures(),
         starved: ctx.http.logs.isolation().reported(),
-        claims_need_majority: ctx.raft.read(Machine::level) < Level::FOURTH,
         playing_changed_ms: ctx.http.logs.shows().change_times(),
         transcoder: ctx.http.transcoders.load(),
         mounts,

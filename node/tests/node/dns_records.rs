@@ -38,10 +38,7 @@ async fn records_are_edited_by_owners_and_follow_the_domain() {
     let (mut dns, mut admin) = (DnsClient::new(station.by_socket()), AdminClient::new(station.by_socket()));
     assert!(dns.add_dns_record(add("@", "MX", "10 mail", None)).await.unwrap_err().message().contains("no domain"));
     admin.set_setting(set("domain", "radio.test")).await.unwrap();
-    eventually("the feature level allows records", async || {
-        dns.add_dns_record(add("@", "MX", "10 mail", None)).await.ok()
-    })
-    .await;
+    eventually("the record is added", async || dns.add_dns_record(add("@", "MX", "10 mail", None)).await.ok()).await;
     assert!(!dns.add_dns_record(add("radio.test", "mx", "10 MAIL.radio.test.", None)).await.unwrap().get_ref().changed);
     dns.add_dns_record(add("@", "MX", "20 mx.example.net", Some(60))).await.unwrap();
     assert_eq!(code(dns.add_dns_record(add("www", "A", "192.0.2.7", Some(0))).await), Code::InvalidArgument);

@@ -15,7 +15,7 @@ use crate::{
     support::eventually,
 };
 
-/// Starts a node, and creates the private mount `/live` once the cluster's feature level allows private mounts.
+/// Starts a node, and creates the private mount `/live`.
 async fn start() -> (Station, AdminClient<Channel>) {
     let station = Station::start().await;
     let mut root = AdminClient::new(station.by_socket());

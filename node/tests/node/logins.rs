@@ -8,7 +8,7 @@ use autoradio_admin::logins::{
 };
 use autoradio_cluster::peer::endpoint;
 use autoradio_launcher::Settled;
-use autoradio_machine::{Access, Command, DeleteRequest, Machine};
+use autoradio_machine::{Access, Command, DeleteRequest};
 use autoradio_proto::admin::{
     AddUserRequest, AuditRequest, CreateApiTokenRequest, CreateConsoleLinkRequest, CreateDjRequest, DeleteDjRequest,
     DjInfo, ListApiTokensRequest, RevokeApiTokenRequest, admin_client::AdminClient, logins_client::LoginsClient,
@@ -18,7 +18,7 @@ use tonic::{Code, transport::Channel};
 
 use crate::{
     people::{code, create},
-    support::{Cluster, eventually},
+    support::Cluster,
 };
 
 const FROM: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);

@@ -1,10 +1,17 @@
 //! Meeting a program from before 1.1.0, at the start and at a join.
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use autoradio_cluster::{peer::endpoint, server::bind};
 use autoradio_machine::Level;
-use autoradio_node::daemon::{Node, Start, StartError};
+use autoradio_node::{
+    config::Config,
+    daemon::{Node, Start, StartError},
+};
 use autoradio_proto::peer::{
     ClockReply, ClockRequest, JoinReply, JoinRequest,
     join_client::JoinClient,
@@ -41,14 +48,14 @@ fn serve_old_member(addr: SocketAddr) -> AbortOnDropHandle<Result<(), tonic::tra
     AbortOnDropHandle::new(tokio::spawn(Server::builder().serve_with_incoming(JoinServer::new(OldMember), incoming)))
 }
 
-fn contents(dir: &Path) -> BTreeMap<String, Vec<u8>> {
+fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(dir).expect("the folder exists") {
         let path = entry.expect("the folder is readable").path();
         if path.is_dir() {
             files.extend(contents(&path));
         } else {
-            files.insert(path.display().to_string(), std::fs::read(&path).expect("the file is readable"));
+            files.insert(path.clone(), std::fs::read(&path).expect("the file is readable"));
         }
     }
     files
@@ -65,14 +72,20 @@ async fn node_does_not_start_beside_an_old_peer_until_its_cluster_has_the_minimu
     cluster.stop_all().await;
     let _old = serve_old_member(other.peer_listen[0]);
 
-    // The old releases leave an empty marker.
-    std::fs::write(&marker, "").unwrap();
-    let before = contents(&raft_dir);
-    let error = Node::start(own).await.err().unwrap();
+    // Use a copy, because the stopped node may still be closing its files. The old releases leave an empty marker.
+    let copy = tempfile::tempdir().unwrap();
+    for (path, bytes) in contents(&raft_dir) {
+        let to = copy.path().join(path.strip_prefix(&own.data_dir).unwrap());
+        std::fs::create_dir_all(to.parent().unwrap()).unwrap();
+        std::fs::write(to, bytes).unwrap();
+    }
+    std::fs::write(copy.path().join("peers-checked"), "").unwrap();
+    let before = contents(copy.path());
+    let error = Node::start(Config { data_dir: copy.path().into(), ..own }).await.err().unwrap();
     assert!(matches!(&error, StartError::OldPeers { urls } if *urls == other.peer_urls[0]), "{error}");
-    assert!(contents(&raft_dir) == before && std::fs::read(&marker).unwrap().is_empty());
+    assert!(contents(copy.path()) == before, "the data folder has changed");
 
-    std::fs::write(&marker, "9").unwrap();
+    // The original folder has the level in its marker.
     cluster.restart(0).await;
     cluster.shutdown().await;
 }

@@ -6,7 +6,7 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Level, MountName, hook::URL_BYTES_MAX, mount::is_default};
+use crate::{MountName, hook::URL_BYTES_MAX, mount::is_default};
 
 /// The key of the alert list. The audit log shows only the value's length, because the URLs contain secrets.
 pub const ALERTS_KEY: &str = "autoradio/cluster/alerts";
@@ -78,16 +78,6 @@ impl Condition {
             Self::Backup => "backup",
             Self::Archive => "archive",
             Self::Certificate => "certificate",
-        }
-    }
-
-    /// The lowest feature level at which every node knows the condition.
-    #[must_use]
-    pub const fn level(self) -> Level {
-        if matches!(self, Self::LateMusic | Self::StaleDownload | Self::MissingAudio) {
-            Level::NINTH
-        } else {
-            Level::EIGHTH
         }
     }
 

@@ -1,5 +1,5 @@
 //! Aliases: further addresses of a mount. Each is stored under `autoradio/cluster/aliases/PORT/PATH`, with `any` for an
-//! address without a port. Writing these keys needs [`Level::NINTH`].
+//! address without a port.
 //!
 //! An alias names its mount, so it outlasts the mount's deletion and works again once the mount is restored.
 
@@ -14,7 +14,7 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, Level, Machine, MountName, PutRequest, Refusal, SharedMap, UniqueId, schema, values};
+use crate::{Command, Machine, MountName, PutRequest, Refusal, SharedMap, UniqueId, schema, values};
 
 /// Maximum number of aliases. A station that moves in needs about 40, and every node keeps them in memory.
 pub const ALIASES_MAX: usize = 10_000;
@@ -170,7 +170,6 @@ impl Machine {
         let mut all = self.catalog.aliases.clone();
         command.each_put(&mut |put: &PutRequest| {
             let Some(address) = Address::from_key(&put.key).filter(|_| !put.ignore_value) else { return Ok(()) };
-            self.require_level(Level::NINTH)?;
             let alias = Alias::from_json(&address, &put.value).map_err(|reason| schema::invalid(&put.key, reason))?;
             all.insert(address, Arc::new(alias));
             Ok(())

@@ -87,7 +87,6 @@ impl Takeover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Level, Mount};
 
     #[test]
     fn library_is_open_until_the_access_ends() {
@@ -97,18 +96,14 @@ mod tests {
     }
 
     #[test]
-    fn each_stored_field_needs_its_level() {
-        for (stored, level) in [
-            (r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null}"#, Level::FIRST),
-            (
-                r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"slots":["Mon 00:00-24:00","Fri 22:00-Sun 06:00","Sun 23:00-01:00"]}"#,
-                Level::SEVENTH,
-            ),
-            (r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"library":true}"#, Level::NINTH),
+    fn stored_fields_round_trip() {
+        for stored in [
+            r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null}"#,
+            r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"slots":["Mon 00:00-24:00","Fri 22:00-Sun 06:00","Sun 23:00-01:00"]}"#,
+            r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"library":true}"#,
         ] {
             let dj: Dj = serde_json::from_str(stored).unwrap();
             assert_eq!(serde_json::to_string(&dj).unwrap(), stored);
-            assert_eq!(Mount { djs: [("anna".into(), dj)].into(), ..Mount::default() }.level(), level);
         }
     }
 }

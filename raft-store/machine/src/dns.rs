@@ -1,7 +1,7 @@
 //! A station's own DNS records, such as those for mail and a website.
 //!
 //! One key holds all records of one name, so the rules for a name (a CNAME stands alone, one TTL per type) are checked
-//! on a single value. Names are relative to the cluster's domain. Writing these keys needs [`Level::SIXTH`].
+//! on a single value. Names are relative to the cluster's domain.
 
 mod caa;
 mod conflict;
@@ -21,7 +21,7 @@ pub use self::{
     data::{Data, Kind},
     name::{APEX, NAME_BYTES_MAX, absolute, parse_owner, relative},
 };
-use crate::{Command, Level, Machine, PutRequest, Refusal, Setting, SharedMap, schema, values};
+use crate::{Command, Machine, PutRequest, Refusal, Setting, SharedMap, schema, values};
 
 /// The prefix of the keys. The rest of a key is a relative name, or [`APEX`].
 pub const PREFIX: &str = "autoradio/cluster/dns/";
@@ -222,7 +222,6 @@ impl Machine {
         let mut all = self.catalog.dns_records.clone();
         command.each_put(&mut |put: &PutRequest| {
             let Some(name) = name_in(&put.key).filter(|_| !put.ignore_value) else { return Ok(()) };
-            self.require_level(Level::SIXTH)?;
             let records = from_json(name, &put.value).map_err(|error| schema::invalid(&put.key, error.to_string()))?;
             let checked = self.own_zone().check_change(&all, name, &records);
             checked.map_err(|conflict| schema::invalid(&put.key, conflict.to_string()))?;

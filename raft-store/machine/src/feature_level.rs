@@ -161,11 +161,7 @@ impl Machine {
         self.require_level(command.level())
     }
 
-    /// Checks that the cluster has reached a feature level.
-    ///
-    /// # Errors
-    /// [`Refusal::LevelTooLow`].
-    pub fn require_level(&self, needed: Level) -> Result<(), Refusal> {
+    pub(crate) fn require_level(&self, needed: Level) -> Result<(), Refusal> {
         if needed > self.level { Err(Refusal::LevelTooLow { needed, level: self.level }) } else { Ok(()) }
     }
 

@@ -4,7 +4,7 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Level, MountName, mount::is_default};
+use crate::{MountName, mount::is_default};
 
 /// The key of the webhook list. The audit log shows only the value's length, because a webhook's path may be secret.
 pub const HOOKS_KEY: &str = "autoradio/cluster/hooks";
@@ -55,11 +55,6 @@ pub struct Hook {
 }
 
 impl Hook {
-    /// The feature level that the webhook needs. Earlier versions would post every mount's events to the unfilled URL.
-    pub(crate) fn level(&self) -> Level {
-        if self.is_template || self.uses_get || self.mount.is_some() { Level::EIGHTH } else { Level::FIRST }
-    }
-
     /// Serializes a list of webhooks for the store.
     #[must_use]
     pub fn list_to_json(hooks: &[Self]) -> Bytes {

@@ -16,7 +16,7 @@ pub(crate) use self::fields::{
 use self::fields::{check_shortcode, check_username};
 pub use self::{appearance::Picture, latency::Latency};
 use crate::{
-    Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode,
+    Dj, Fallback, FileName, MountName, Relay, Takeover, Transcode,
     library::{PlayoutFormat, WeightedPlaylist},
     show::Show,
     values,
@@ -26,9 +26,8 @@ use crate::{
 /// store.
 const DJS_MAX: usize = 200;
 
-/// The fields that need [`Level::FIFTH`]. Unset fields are omitted, so that a mount without them is stored exactly as
-/// earlier versions store it.
-const FIFTH_LEVEL_FIELDS: [&str; 15] = [
+/// The fields that the stored JSON omits while they are unset. A write may still name them.
+const OMITTED_FIELDS: [&str; 29] = [
     "hidden",
     "intro",
     "shoutcast",
@@ -44,20 +43,21 @@ const FIFTH_LEVEL_FIELDS: [&str; 15] = [
     "allow_countries",
     "deny_countries",
     "max_listen_time_ms",
+    "record_s",
+    "rewind_s",
+    "cover",
+    "convert_sources",
+    "playlist",
+    "playout_bitrate_kbit_per_s",
+    "public_queue",
+    "shows",
+    "shortcode",
+    "latency",
+    "playout_format",
+    "level_djs",
+    "station_logo",
+    "station_color",
 ];
-
-/// The fields that need [`Level::SIXTH`].
-const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
-
-/// The fields that need [`Level::SEVENTH`].
-const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
-/// The fields that need [`Level::EIGHTH`].
-const EIGHTH_LEVEL_FIELDS: [&str; 6] =
-    ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
-/// The fields that need [`Level::NINTH`].
-const NINTH_LEVEL_FIELDS: [&str; 4] = ["playout_format", "level_djs", "station_logo", "station_color"];
-/// More playlists need [`Level::NINTH`].
-const EIGHTH_LEVEL_PLAYLISTS_MAX: usize = 16;
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -303,32 +303,6 @@ impl Mount {
         self.shoutcast.then(|| port.unwrap_or(Self::SHOUTCAST_PORT_DEFAULT))
     }
 
-    /// The lowest feature level at which every node understands this mount.
-    #[must_use]
-    pub fn level(&self) -> Level {
-        let fields = values::object(self);
-        let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
-        if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field))
-            || self.shows.iter().any(Show::needs_ninth_level)
-            || self.djs.values().any(|dj| dj.library)
-            || self.playlist.len() > EIGHTH_LEVEL_PLAYLISTS_MAX
-        {
-            Level::NINTH
-        } else if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
-            Level::EIGHTH
-        } else if has_slots || SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
-            Level::SEVENTH
-        } else if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
-            Level::SIXTH
-        } else if FIFTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
-            Level::FIFTH
-        } else if self.files().next().is_some() {
-            Level::SECOND
-        } else {
-            Level::FIRST
-        }
-    }
-
     /// The priority that a takeover currently grants to `dj`. An empty name stands for the mount's own user.
     #[must_use]
     pub fn takeover_priority(&self, dj: &str, now_ms: u64) -> Option<i32> {
@@ -350,15 +324,7 @@ impl Mount {
         mount.check()?;
         let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
         let (mut known, stored) = (values::object(&mount), serde_json::from_slice::<values::Object>(stored).ok());
-        known.extend(
-            FIFTH_LEVEL_FIELDS
-                .into_iter()
-                .chain(SIXTH_LEVEL_FIELDS)
-                .chain(SEVENTH_LEVEL_FIELDS)
-                .chain(EIGHTH_LEVEL_FIELDS)
-                .chain(NINTH_LEVEL_FIELDS)
-                .map(|field| (field.to_owned(), serde_json::Value::Null)),
-        );
+        known.extend(OMITTED_FIELDS.map(|field| (field.to_owned(), serde_json::Value::Null)));
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
         match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
             Some((unknown, _)) => {

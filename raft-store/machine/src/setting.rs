@@ -168,7 +168,7 @@ impl Setting {
         Self::StationLogo,
     ];
 
-    /// The lowest feature level at which the setting may be stored.
+    /// The feature level that added the setting. Below it, the audit log shows the setting as a plain key.
     #[must_use]
     pub const fn level(self) -> Level {
         match self {

@@ -96,10 +96,6 @@ impl Show {
         if let Some(Content::Track(id)) = self.content { Some(id) } else { None }
     }
 
-    pub(crate) fn needs_ninth_level(&self) -> bool {
-        self.inserts || self.track().is_some() || self.publishing.needs_ninth_level() || !self.has_times()
-    }
-
     /// Whether it is broadcast. Otherwise it has only uploaded episodes.
     #[must_use]
     pub fn has_times(&self) -> bool {
@@ -204,7 +200,6 @@ impl Mount {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Level;
 
     /// Stored shows must stay readable, so this text may only gain fields.
     const STORED: &str = concat!(
@@ -219,10 +214,10 @@ mod tests {
     );
 
     #[test]
-    fn stored_shows_round_trip_and_need_the_eighth_level() {
+    fn stored_shows_round_trip() {
         let mut mount = Mount { shows: serde_json::from_str(STORED).unwrap(), ..Mount::default() };
         assert_eq!(serde_json::to_string(&mount.shows).unwrap(), STORED);
-        assert_eq!((mount.check_shows(), mount.level()), (Ok(()), Level::EIGHTH));
+        assert_eq!(mount.check_shows(), Ok(()));
         mount.shows.remove(0);
         assert!(mount.check_shows().is_err(), "the repeated show is missing");
     }

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest,
-    Refusal, Setting, TxnRequest,
+    ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Machine, Mount, MountIdentity, MountName, Op, PutRequest, Refusal,
+    Setting, TxnRequest,
     alias::{Address, Alias},
     bin::{BinEntry, BinId},
     dns, identity,
@@ -46,7 +46,7 @@ impl Machine {
     /// this check, because `apply` must reject exactly the same entries in every version.
     ///
     /// # Errors
-    /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
+    /// [`Refusal::Invalid`], or a limit is reached.
     pub fn check_values(&self, command: &Command) -> Result<(), Refusal> {
         match command.inner() {
             Command::List(write) => return self.check_list_write(write),
@@ -60,13 +60,13 @@ impl Machine {
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
-            Ok(KeyKind::Setting(setting)) => self.check_setting(setting, put),
+            Ok(KeyKind::Setting(_)) => Self::check_setting(put),
             _ => check(&put.key, &put.value),
         })
     }
 
     /// Checks a put below `autoradio/cluster/`.
-    fn check_setting(&self, setting: Option<Setting>, put: &PutRequest) -> Result<(), Refusal> {
+    fn check_setting(put: &PutRequest) -> Result<(), Refusal> {
         if identity::mount_in(&put.key).is_some() {
             return Err(schema::invalid(
                 &put.key,
@@ -79,27 +79,11 @@ impl Machine {
         if BinId::of(&put.key).is_some() {
             return Err(schema::invalid(&put.key, "the cluster writes this key itself; see radioctl bin"));
         }
-        let needed = match ListeningKey::of(&put.key) {
-            // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount
-            // exists.
-            Some(ListeningKey::Account(..) | ListeningKey::Ban(_)) => {
-                return Err(schema::invalid(
-                    &put.key,
-                    "use radioctl listener add or radioctl ban add to write this key",
-                ));
-            }
-            Some(ListeningKey::LinkKey) => Level::FIFTH,
-            None if put.key == ALERTS_KEY => {
-                let conditions = Alert::list_from_json(&put.value).into_iter().flatten().flat_map(|it| it.conditions);
-                conditions.map(|condition| condition.level()).max().unwrap_or(Level::EIGHTH)
-            }
-            None if put.key == HOOKS_KEY => {
-                Hook::list_from_json(&put.value).iter().flatten().map(Hook::level).max().unwrap_or_default()
-            }
-            None => setting.map_or(Level::FIRST, Setting::level),
-        };
-        check(&put.key, &put.value)?;
-        self.require_level(needed)
+        // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount exists.
+        if matches!(ListeningKey::of(&put.key), Some(ListeningKey::Account(..) | ListeningKey::Ban(_))) {
+            return Err(schema::invalid(&put.key, "use radioctl listener add or radioctl ban add to write this key"));
+        }
+        check(&put.key, &put.value)
     }
 
     fn check_mount(&self, name: &MountName, value: &[u8]) -> Result<(), Refusal> {
@@ -108,8 +92,7 @@ impl Machine {
         let mount = Mount::parse_for_write(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
         // An existing mount keeps its path, even if the path was reserved after the mount was created.
         let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
-        new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))?;
-        self.require_level(mount.level())
+        new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))
     }
 }
 

@@ -146,8 +146,7 @@ impl<'a> Engine<'a> {
         let (raft, shared, place) = (&self.ctx.raft, &self.ctx.reporter.ledger, &view.settings.backup.url);
         let last_backup = (!place.is_empty()).then(|| LastBackup::read(raft, true)).flatten();
         let last_backup_ms = last_backup.filter(|last| last.place == *place).map(|last| last.time_ms);
-        let level = raft.read(autoradio_machine::Machine::level);
-        let facts = Facts { view, zone: self.zone.1.as_ref(), level, now_ms: raft.clock().now_ms(), last_backup_ms };
+        let facts = Facts { view, zone: self.zone.1.as_ref(), now_ms: raft.clock().now_ms(), last_backup_ms };
         let report = shared.report();
         let is_idle = |id| !report.sending_alerts.contains(&id);
         for dispatch in self.monitor.poll(&facts, &report.ledger, is_idle, raft.now_ms()) {

@@ -4,7 +4,7 @@
 //! among the record's entries.
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Catalog, Command, IMPORTS_PREFIX, Level, Op, PutRequest, RangeRequest, TxnRequest};
+use autoradio_machine::{Catalog, Command, IMPORTS_PREFIX, Op, PutRequest, RangeRequest, TxnRequest};
 use autoradio_proto::{
     admin::{
         DjDigest, ImportRecordEntry, ListDjDigestsReply, ReadImportRecordReply, ReadImportRecordRequest,
@@ -27,9 +27,7 @@ const ENTRIES_PER_WRITE_MAX: usize = 100;
 const ENTRIES_PER_PAGE: i64 = 2_000;
 
 /// The common start of an installation's keys, without the slash that follows it.
-fn prefix(raft: &RaftHandle, installation: &str) -> Result<String, Status> {
-    let supported = raft.read(|machine| machine.require_level(Level::NINTH));
-    supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
+fn prefix(installation: &str) -> Result<String, Status> {
     let is_plain = installation.bytes().all(|byte| byte.is_ascii_alphanumeric());
     if !is_plain || !(1..=INSTALLATION_BYTES_MAX).contains(&installation.len()) {
         return Err(failure::invalid(format!("an installation has 1 to {INSTALLATION_BYTES_MAX} letters and digits")));
@@ -42,7 +40,7 @@ pub(crate) async fn read(
     request: &ReadImportRecordRequest,
 ) -> Result<ReadImportRecordReply, Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
-    let prefix = prefix(raft, &request.installation)?;
+    let prefix = prefix(&request.installation)?;
     let range = RangeRequest {
         key: format!("{prefix}/{}\0", request.after).into(),
         // `0` is the byte after `/`.
@@ -62,7 +60,7 @@ pub(crate) async fn write(
     raft: &RaftHandle,
     request: WriteImportRecordRequest,
 ) -> Result<WriteImportRecordReply, Status> {
-    let prefix = prefix(raft, &request.installation)?;
+    let prefix = prefix(&request.installation)?;
     let fits =
         |it: &ImportRecordEntry| (1..=KEY_BYTES_MAX).contains(&it.key.len()) && it.value.len() <= VALUE_BYTES_MAX;
     if request.entries.len() > ENTRIES_PER_WRITE_MAX || !request.entries.iter().all(fits) {

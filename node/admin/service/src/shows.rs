@@ -1,7 +1,7 @@
 //! The calls of the Shows service.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Catalog, Machine, Mount, MountName, UniqueId, bin::Item, show::Show};
+use autoradio_machine::{Catalog, Mount, MountName, UniqueId, bin::Item, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_placement::routing::relay_address::check_relay;
 use autoradio_proto::{
@@ -163,10 +163,10 @@ impl Shows for AdminService {
         let (catalog, mount) = (mounts::latest(&context.raft).await, name.clone());
         let settings = request.settings.unwrap_or_default();
         let settings = compute(&context, move |_| with_track_id(&catalog, &mount, settings).map_err(failure::invalid));
-        let (settings, level) = (settings.await??, context.raft.read(Machine::level));
+        let settings = settings.await??;
         let change = |mount: &Mount, before: &Show, clock: &Clock| {
             check_version(&expected, mount, before)?;
-            let show = schedule::apply(mount, before, &settings, &request.clear, clock, level);
+            let show = schedule::apply(mount, before, &settings, &request.clear, clock);
             let show = show.map_err(failure::invalid)?;
             if mount.find_show(&show.name).is_some_and(|other| other.id != show.id) {
                 return Err(failure::exists(

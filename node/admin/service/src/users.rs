@@ -3,7 +3,7 @@
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{
-    Access, AuthCommand, AuthRefusal, Catalog, Command, Level, Machine, ROOT, Refusal, User, login::LoginCommand,
+    Access, AuthCommand, AuthRefusal, Catalog, Command, Machine, ROOT, Refusal, User, login::LoginCommand,
 };
 use autoradio_proto::{
     admin::{
@@ -87,12 +87,8 @@ async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> R
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
-/// Checks a password hash that another program has made. `level` is the cluster's feature level.
-pub(crate) fn check_given_hash(hash: &str, level: Level) -> Result<(), InvalidValue> {
-    // Earlier releases do not verify hashes as costly as PHP's, so the login would fail on some nodes.
-    if level < Level::NINTH {
-        return Err("an existing password hash can be stored only once all nodes are upgraded".into());
-    }
+/// Checks a password hash that another program has made.
+pub(crate) fn check_given_hash(hash: &str) -> Result<(), InvalidValue> {
     password::check_hash(hash).map_err(|reason| invalid!("the password hash {reason}"))
 }
 
@@ -165,7 +161,7 @@ impl People for PeopleService {
         let password = if password_hash.is_empty() {
             add(&context, &asker, &name, &role, &prefix).await?
         } else {
-            check_given_hash(&password_hash, context.raft.read(Machine::level)).map_err(failure::invalid)?;
+            check_given_hash(&password_hash).map_err(failure::invalid)?;
             add_with_hash(&context, &asker, &name, &role, &prefix, password_hash).await?;
             String::new()
         };

@@ -249,8 +249,7 @@ pub fn in_force(setting: Setting, value: Option<&String>) -> &str {
 }
 
 /// The settings that a new cluster stores. Every setting that is also a daemon option is stored, so that the options of
-/// nodes that join later have no effect. The other settings are not stored, because they need a feature level that a
-/// new cluster has not reached yet.
+/// nodes that join later have no effect. Those are the settings of the first feature level.
 #[must_use]
 pub fn initial_settings(options: &Settings) -> Settings {
     Setting::ALL

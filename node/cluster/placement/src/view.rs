@@ -192,7 +192,7 @@ pub struct Load {
     /// omitted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub replication_lag_ms: BTreeMap<NodeId, u32>,
-    /// Problems of the node, one sentence each. Earlier releases also list the problems of mounts here.
+    /// Problems of the node, one sentence each.
     #[serde(rename = "mount_problems", skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
     /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
@@ -201,8 +201,7 @@ pub struct Load {
     /// Mistakes in the node's configuration, one sentence each. Not for public pages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub config_mistakes: Vec<String>,
-    /// Whether the node's Icecast accepts sources. In earlier releases, Icecast accepts sources only if proxying is
-    /// off.
+    /// Always true. Version 1.1.0 sends no source to the Icecast of a node that omits it.
     pub icecast_takes_sources: bool,
     /// The [extra ports](crate::routing::extra_ports) that the node has open.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -210,7 +209,7 @@ pub struct Load {
     /// The port on which the node accepts RTMP sources.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rtmp_port: Option<u16>,
-    /// Whether the node counts HLS listeners. Earlier releases do not.
+    /// Always true. Version 1.1.0 lets no node that omits it count HLS listeners.
     pub counts_hls: bool,
     /// For each mount whose source sent data that the node recently rejected, the reason for the rejection.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -224,10 +223,6 @@ pub struct Load {
     /// The first few mounts for which the node has no audio while it is isolated. See [`crate::failover::isolation`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub starved: Vec<MountName>,
-    /// Whether claiming a mount requires a majority, because the cluster's feature level is too low for provisional
-    /// claims. This field is not sent to other nodes.
-    #[serde(skip)]
-    pub claims_need_majority: bool,
     /// For each mount, when this node last saw a change in what the mount is playing. Not sent to other nodes.
     #[serde(skip)]
     pub playing_changed_ms: ChangeTimes,

@@ -1,8 +1,8 @@
 //! The title of the song that is playing.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::sanitize::{is_control_or_separator, is_unsafe};
 
@@ -164,7 +164,7 @@ impl Title {
         Self(fields.join(&SEPARATOR.to_string()).trim_end_matches(SEPARATOR).into())
     }
 
-    /// The same title with only its text and URL. Earlier releases would take tags for a part of the URL.
+    /// The same title with only its text and URL.
     #[must_use]
     pub fn without_tags(&self) -> Self {
         self.with_tags(Tags::default())
@@ -262,27 +262,8 @@ impl Serialize for Title {
     }
 }
 
-/// Accepts a title as a string or as bytes, because the handover state of earlier releases uses both forms.
 impl<'de> Deserialize<'de> for Title {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(TitleVisitor)
-    }
-}
-
-struct TitleVisitor;
-
-impl de::Visitor<'_> for TitleVisitor {
-    type Value = Title;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a title")
-    }
-
-    fn visit_str<E: de::Error>(self, encoded: &str) -> Result<Title, E> {
-        self.visit_bytes(encoded.as_bytes())
-    }
-
-    fn visit_bytes<E: de::Error>(self, encoded: &[u8]) -> Result<Title, E> {
-        Ok(Title::decode(encoded))
+        Ok(Self::decode(String::deserialize(deserializer)?.as_bytes()))
     }
 }

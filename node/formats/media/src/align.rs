@@ -116,12 +116,6 @@ impl Aligner {
         }
     }
 
-    /// For a stream that is already running, and so needs no key frame.
-    pub(crate) fn resumed(mut self) -> Self {
-        self.filler.awaits_key = false;
-        self
-    }
-
     /// Sets the packet that fills holes in the sound, with its length in ticks.
     pub(crate) fn set_silence(&mut self, silence: Option<(Bytes, f64)>) {
         self.filler.silence = silence.filter(|(_, ticks)| *ticks >= 1.0);

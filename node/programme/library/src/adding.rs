@@ -3,7 +3,7 @@
 use std::{fs::File, io, sync::Arc};
 
 use autoradio_machine::{
-    Catalog, Level, Machine,
+    Catalog,
     library::{LibraryWrite, SeparateCover, Track, TrackId},
 };
 use tokio::task::spawn_blocking;
@@ -135,8 +135,7 @@ impl Shared {
             let jpeg = jpeg.to_vec();
             self.store(audio, audio_blocks(new.bytes), move || Ok(jpeg)).await?;
         }
-        let has_bin = self.files.ctx.raft.read(Machine::level) >= Level::NINTH;
-        let publication = Publication { content: &content, id, new: &new, has_bin };
+        let publication = Publication { content: &content, id, new: &new };
         let publish = |write: LibraryWrite, catalog: &Catalog| {
             let write = self.index.with(|index| publication.add_to(write, catalog, index));
             write.ok_or(LibraryError::Stopped(CHANGED))

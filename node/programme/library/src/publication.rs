@@ -39,8 +39,6 @@ pub(crate) struct Publication<'a> {
     pub(crate) id: TrackId,
     /// The track as the file describes it.
     pub(crate) new: &'a Track,
-    /// Whether the write moves replaced audio to the bin.
-    pub(crate) has_bin: bool,
 }
 
 impl Publication<'_> {
@@ -53,7 +51,7 @@ impl Publication<'_> {
     ) -> Option<LibraryWrite> {
         let changes = self.changes(catalog, index)?;
         if let Some(old) = catalog.library.tracks.get(&self.id)
-            && (!self.has_bin || self.content.destination(catalog, index) == Destination::Known(self.id))
+            && self.content.destination(catalog, index) == Destination::Known(self.id)
         {
             write = write.discard(old.audio(self.id), Some(self.new.added_ms + UNDO_MS));
         }
@@ -80,7 +78,7 @@ impl Publication<'_> {
                 // Retagging a song that lies in several places splits it, until the last file has changed too.
                 for (copy_id, copy) in index.with_hash(&catalog.library, new.mount.as_ref(), &new.sha256) {
                     let is_chosen = || !choices(catalog, new.added_ms, |chosen| chosen == copy_id).is_empty();
-                    if self.has_bin && copy.split_from == Some(id) && can_rejoin(copy, &track) && !is_chosen() {
+                    if copy.split_from == Some(id) && can_rejoin(copy, &track) && !is_chosen() {
                         track.paths.extend(copy.paths.iter().cloned());
                         changes.push((copy_id, None));
                     }

@@ -6,7 +6,7 @@ mod first_tags;
 use std::{collections::BTreeSet, fs::File, io, sync::Arc, time::Duration};
 
 use autoradio_machine::{
-    Catalog, Level, Machine, SharedMap,
+    Catalog, SharedMap,
     library::{self, LibraryWrite, Tag, Track, TrackId, TrackTags},
 };
 use tokio::{
@@ -48,11 +48,10 @@ impl Unread {
 
 pub(crate) async fn run(library: &Library) {
     let raft = &library.context().raft;
-    let is_due = || raft.is_leader() && raft.read(Machine::level) >= Level::NINTH;
     let mut unread = Unread::default();
     loop {
         sleep(IDLE_INTERVAL).await;
-        if !is_due() {
+        if !raft.is_leader() {
             unread = Unread::default();
             continue;
         }
@@ -60,7 +59,7 @@ pub(crate) async fn run(library: &Library) {
         let Ok(updated) = spawn_blocking(move || unread.updated(current)).await else { return };
         unread = updated;
         let mut failed = 0;
-        for id in unread.ids.iter().take_while(|_| is_due()) {
+        for id in unread.ids.iter().take_while(|_| raft.is_leader()) {
             let started = Instant::now();
             if let Err(error) = read_in_turn(library, *id).await {
                 tracing::debug!(%id, %error, "cannot read a track again");
@@ -69,7 +68,7 @@ pub(crate) async fn run(library: &Library) {
             // The streams share the machine.
             sleep(started.elapsed().min(IDLE_INTERVAL)).await;
         }
-        if !unread.ids.is_empty() && is_due() {
+        if !unread.ids.is_empty() && raft.is_leader() {
             tracing::info!(read = unread.ids.len() - failed, failed, "read the tags and segue points of older tracks");
         }
         if failed > 0 {

@@ -4,7 +4,7 @@ use std::{fs::File, io, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    Level, MountName,
+    MountName,
     library::{Track, TrackId},
 };
 use autoradio_proto::admin::TRACK_CHUNK_BYTES;
@@ -170,8 +170,6 @@ impl Library {
     ) -> Result<UploadState, LibraryError> {
         upload.check(&data)?;
         if data.is_empty() {
-            let level = self.0.files.ctx.raft.read(|machine| machine.require_level(Level::EIGHTH));
-            level.map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
             // Without a majority, fail before the data is sent.
             self.0.files.ctx.raft.barrier().await?;
             if let Some(hash) = upload.stated_hash().filter(|_| is_track)

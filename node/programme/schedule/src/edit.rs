@@ -1,7 +1,7 @@
 //! Applies a request to a show.
 
 use autoradio_machine::{
-    Level, Mount, Relay, Slot,
+    Mount, Relay, Slot,
     show::{Content, DateChange, Recurrence, Show, Times},
 };
 use autoradio_proto::admin::{ChangeBroadcastRequest, ShowSettings, change_broadcast_request::Change};
@@ -47,14 +47,12 @@ pub fn next_broadcast<'a>(show: &'a Show, zone: &TimeZone, now_ms: u64) -> Optio
 }
 
 /// The show with the given settings. `before` has no name if it is new. A track must be given by its id.
-/// `level` is the cluster's feature level.
 pub fn apply(
     mount: &Mount,
     before: &Show,
     settings: &ShowSettings,
     clear: &[String],
     clock: &Clock,
-    level: Level,
 ) -> Result<Show, InvalidValue> {
     let mut show = before.clone();
     autoradio_settings::change(&mut show, settings, clear)?;
@@ -64,7 +62,7 @@ pub fn apply(
             return Err(InvalidValue::from("inserts play only during a show's playlist").in_field("inserts"));
         }
         (None, _) => false,
-        (Some(_), None) if before.playlist().is_none() => level >= Level::NINTH,
+        (Some(_), None) if before.playlist().is_none() => true,
         (Some(_), _) => show.inserts,
     };
     if show.has_times() || !settings.slots.is_empty() {

@@ -1,5 +1,5 @@
 use autoradio_machine::{
-    Dj, Level, Mount, Slot, UniqueId,
+    Dj, Mount, Slot, UniqueId,
     library::{Levels, Track, TrackId},
     show::Show,
 };
@@ -22,7 +22,7 @@ fn mount() -> Mount {
 
 fn edited(mount: &Mount, before: &Show, settings: serde_json::Value) -> Result<Show, String> {
     let settings: ShowSettings = serde_json::from_value(settings).unwrap();
-    edit::apply(mount, before, &settings, &[], &clock(), Level::LATEST).map_err(String::from)
+    edit::apply(mount, before, &settings, &[], &clock()).map_err(String::from)
 }
 
 fn created(settings: serde_json::Value) -> Result<Show, String> {
@@ -80,8 +80,7 @@ fn settings_from_a_reply_change_nothing() {
 
 #[test]
 fn only_a_show_that_gets_its_first_playlist_gets_inserts() {
-    let settings = json!({"slots": ["Tue 20-22"], "playlist": "a"});
-    let new = created(settings.clone()).unwrap();
+    let new = created(json!({"slots": ["Tue 20-22"], "playlist": "a"})).unwrap();
     let old = Show { inserts: false, ..new.clone() };
     let live = created(json!({"slots": ["Tue 20-22"]})).unwrap();
     let mut sent_back = serde_json::to_value(describe::settings(&mount(), &live)).unwrap();
@@ -97,9 +96,6 @@ fn only_a_show_that_gets_its_first_playlist_gets_inserts() {
     ] {
         assert_eq!(edited(&mount(), before, settings.clone()).unwrap().inserts, expected, "{settings}");
     }
-    let settings = serde_json::from_value(settings).unwrap();
-    let during_upgrade = edit::apply(&mount(), &Show::default(), &settings, &[], &clock(), Level::EIGHTH);
-    assert!(!during_upgrade.unwrap().inserts);
 }
 
 #[test]

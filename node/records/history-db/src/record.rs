@@ -68,22 +68,22 @@ pub enum Detail {
     Play(Track),
     /// A source on air.
     Source(Source),
-    /// A DJ on air, with the DJ's id. Nodes write such records from feature level 8 on.
+    /// A DJ on air, with the DJ's id.
     Show(Source, u64),
-    /// A request for an episode, which lasts 1 ms. Nodes write such records from feature level 8 on.
+    /// A request for an episode, which lasts 1 ms.
     Episode {
         /// As in [`Connection::listener`].
         listener: u64,
         /// The show's id and the episode's id, with a slash between them.
         episode: String,
     },
-    /// A title on air, with the id that playout gave this play. Nodes write such records from feature level 9 on.
+    /// A title on air, with the id that playout gave this play.
     IdentifiedPlay(Track, u64),
-    /// Such a play, with the name of its playlist. Nodes write such records from feature level 9 on.
+    /// Such a play, with the name of its playlist.
     PlaylistPlay(Track, u64, String),
-    /// An insert on air. Nodes write such records from feature level 9 on.
+    /// An insert on air.
     Insert(Insert),
-    /// A time for which an insert was ordered, which lasts 1 ms. Nodes write such records from feature level 9 on.
+    /// A time for which an insert was ordered, which lasts 1 ms.
     Order(Order),
 }
 
@@ -134,7 +134,7 @@ pub struct Connection {
     pub player: String,
     /// The ISO 3166 country code. Empty if unknown.
     pub country: String,
-    /// The way of listening, such as `http` or `hls`. From feature level 8 on, a suffix as in `hls-90000` means that the
+    /// The way of listening, such as `http` or `hls`. A suffix as in `hls-90000` means that the
     /// listener received the audio that was on air this many milliseconds earlier.
     pub transport: String,
 }

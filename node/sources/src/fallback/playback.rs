@@ -94,11 +94,11 @@ pub(super) async fn play_fallbacks(
             sleep(jittered(REVIEW_INTERVAL)).await;
             return;
         };
-        // A stalled source keeps its slot if the fallback cannot claim the mount, or if the source has recovered.
+        // A stalled source keeps its slot if it has recovered.
         let has_recovered = cause == Cause::Stalled
             && held.is_none()
             && live.playout().deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
-        if !claims.can_claim() || has_recovered {
+        if has_recovered {
             return;
         }
         let slot_start_ms;
@@ -172,7 +172,7 @@ async fn play(
             return EndReason::Source;
         }
     };
-    let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
+    let mut catalogs = ctx.raft.watch_catalog();
     let (mut polls, mut trend, is_timed) =
         (interval(REVIEW_INTERVAL), LeadTrend::default(), choice.format.describe().is_timed());
     let over = loop {
@@ -200,12 +200,11 @@ async fn play(
                 }
             }
             Ok(()) = catalogs.changed() => {}
-            Ok(()) = leases.changed() => {}
         }
         // Limit how much missed audio is made up for, because players' buffers have run empty after a pause of this
         // process.
         live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
-        match writer.claim_status(&catalogs.latest(), leases.latest()) {
+        match writer.claim_status(&catalogs.latest()) {
             ClaimStatus::Held => {}
             ClaimStatus::Lost | ClaimStatus::Forked if writer.claim_again().await.is_ok() => {}
             _ => return EndReason::Source,

@@ -128,11 +128,6 @@ impl Puller<'_> {
                 tracing::info!(mount = %self.name, "stopping the on-demand relay: no listeners");
                 return NextStep::Stop;
             }
-            if !self.claims.can_claim() {
-                // This node cannot claim mounts at the moment, so a new connection could not go on air. Keep the
-                // current connection.
-                continue;
-            }
             if self.is_stalled(station) {
                 let others = self.url_order().into_iter().filter(|other| *other != at).chain([at]).collect();
                 if let Ok(found) = self.find(others).await

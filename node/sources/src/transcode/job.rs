@@ -148,11 +148,11 @@ fn retire_outdated(ctx: &Context, outputs: &Outputs) {
     let is_outdated = |name, output: &Output| match lease(&catalog, ctx.raft.node_id(), name, &output.settings) {
         Lease::Held => false,
         // The node's own lease ran out, for example during a partition, and no other node has taken the mount.
-        Lease::Expired if leases::may_be_provisional(ctx) => {
+        Lease::Expired => {
             leases::report(ctx, name, catalog.revision);
             false
         }
-        Lease::Expired | Lease::Lost => true,
+        Lease::Lost => true,
     };
     let outdated: Vec<_> = outputs.active().filter(|(name, output)| is_outdated(name, output)).collect();
     if outdated.len() == outputs.active().count() {

@@ -3,8 +3,7 @@
 
 use crate::Context;
 use autoradio_machine::{
-    Catalog, Command, Level, Machine, MountName, Response, Revision, Transcoder, TxnRequest, claim_transcoding,
-    release_transcoding,
+    Catalog, Command, MountName, Response, Revision, Transcoder, TxnRequest, claim_transcoding, release_transcoding,
 };
 use autoradio_placement::{
     deadline::{STORE_TIMEOUT, request_time},
@@ -21,11 +20,6 @@ enum Write {
     Unavailable,
 }
 
-/// Whether every member understands provisional leases.
-pub(super) fn may_be_provisional(ctx: &Context) -> bool {
-    ctx.raft.read(Machine::level) >= Level::FOURTH
-}
-
 /// Acquires the transcoder leases for all mounts in `vacancy`, or for none of them. `stored` is the state of the store
 /// when the vacancy was found.
 pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) -> bool {
@@ -34,7 +28,7 @@ pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) 
         Write::Conflict => return false,
         Write::Unavailable => {}
     }
-    if !may_be_provisional(ctx) || !ctx.raft.claims().is_informed() {
+    if !ctx.raft.claims().is_informed() {
         return false;
     }
     let Some(revision) = provisional_revision(&ctx.raft.catalog(), ctx.raft.node_id(), vacancy) else { return false };

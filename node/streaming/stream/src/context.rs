@@ -3,11 +3,9 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
-use autoradio_machine::Level;
 use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::deadline::Deadline;
 use autoradio_runtime::{problems::Problems, supervisor::Supervisor};
-use autoradio_text::Title;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -56,16 +54,5 @@ impl Context {
         // Nobody is waiting for a mount that has long been off air.
         let deficit = live.playout().deficit().filter(|_| !live.has_run_out(buffer));
         Deadline::new(buffer.min, deficit.unwrap_or_default(), self.peers.longest_round_trip())
-    }
-
-    /// The title in a form that every node can read. Nodes below feature level 6 would show tags to listeners.
-    pub(crate) fn readable_title(&self, title: &Title) -> Title {
-        let plain = title.without_tags();
-        let has_tags = plain != *title;
-        if has_tags && self.raft.read(|machine| machine.require_level(Level::SIXTH)).is_ok() {
-            title.clone()
-        } else {
-            plain
-        }
     }
 }

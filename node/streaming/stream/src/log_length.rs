@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use autoradio_machine::{Level, Machine, Mount};
+use autoradio_machine::Mount;
 use autoradio_media::{SHORT_LOG_US, playout::PlayerBuffer};
 use autoradio_runtime::aligned;
 use tokio_util::sync::CancellationToken;
@@ -21,14 +21,13 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
         // An HLS player may fail over to any node, and expects the whole playlist there.
         let loads = view.loads.values().flat_map(|report| &report.load.mounts);
         let with_hls: BTreeSet<_> = loads.filter(|(_, log)| log.has_hls_players).map(|(name, _)| name).collect();
-        let all_report_hls = ctx.raft.read(Machine::level) >= Level::EIGHTH;
         for live in ctx.logs.all() {
             let Some(mount) = view.catalog.mounts.get(live.name()) else { continue };
             // Video segments are longer, and most viewers use HLS.
             let is_needed = with_hls.contains(live.name())
                 || live.is_video(&view)
                 || needs_long_log(mount, live.player_buffer(Some(mount)));
-            live.set_short_log(all_report_hls && !is_needed);
+            live.set_short_log(!is_needed);
         }
     }
 }

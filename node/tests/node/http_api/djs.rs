@@ -18,8 +18,7 @@ async fn station(owner: &Client) -> Value {
 
 async fn invite(owner: &Client) -> String {
     let line = format!("POST {ANNA}/invitation");
-    let invited = async || Some(owner.call(&line).await).filter(|reply| reply.status != 409);
-    let reply = eventually("the cluster has its newest feature level", invited).await.expect(201);
+    let reply = owner.call(&line).await.expect(201);
     text(&reply["url"]).split(['=', '&']).nth(1).expect("the link has a secret").to_owned()
 }
 

@@ -57,11 +57,6 @@ async fn start_station(cluster: &Cluster) -> AbortOnDropHandle<()> {
     wait_for_claim(cluster, "/live.mp3").await;
     let is_off = async || (call(context, LIST, "").await.1["type"] == "RequestsOff").then_some(());
     eventually("requests are off by default", is_off).await;
-    let has_level = async || {
-        let has_level = |it: &Context| it.raft.read(|machine| machine.level()) >= autoradio_machine::Level::NINTH;
-        cluster.running().all(has_level).then_some(())
-    };
-    eventually("the cluster has the feature level", has_level).await;
     store_music(context).await;
     edit(context, "/live.mp3", MountSettings { playlist: vec!["hits".into()], ..MountSettings::default() }).await;
     for context in cluster.running() {

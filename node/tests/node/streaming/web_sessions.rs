@@ -45,7 +45,6 @@ async fn log_in(context: &Context, headers: &str, body: &Value) -> Reply {
 
 async fn set(context: &Context, name: &str, value: &str) {
     let request = SetSettingRequest { name: name.into(), value: value.into() };
-    // A new cluster needs a moment to reach the feature level of these settings.
     eventually("the setting is accepted", async || admin(context).await.set_setting(request.clone()).await.ok()).await;
 }
 

@@ -7,7 +7,6 @@ use autoradio_cluster::{
     tls::{CertificateBundle, PublicCertificate, TlsFiles},
     view::ViewHandle,
 };
-use autoradio_machine::{Level, Machine};
 use autoradio_placement::{
     nodes::host::node_host,
     status::https::{HttpsLoad, Lifetime},
@@ -47,11 +46,6 @@ impl Context {
     /// Unix time according to the majority of the voters' clocks.
     pub(crate) fn now_s(&self) -> i64 {
         i64::try_from(self.raft.clock().now_ms() / 1_000).unwrap_or(i64::MAX)
-    }
-
-    /// Whether every node answers the challenges of HTTP-01.
-    pub(crate) fn all_nodes_answer_http(&self) -> bool {
-        self.raft.read(Machine::level) >= Level::NINTH
     }
 
     /// This node's address, if `certified` is valid for it now.

@@ -11,8 +11,6 @@ const SUMMARY_CHARS_MAX: usize = 600;
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("acme-email is set, but the cluster has no domain: set the cluster setting domain, or upgrade all nodes")]
-    NoDomain,
     #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
     NoPeerTls,
     #[error("cannot get the cluster's encryption key: {0}")]

@@ -31,7 +31,7 @@ pub struct Report {
 pub struct AcmeReport {
     /// The CA's directory URL, without secrets.
     pub directory: String,
-    /// The leader's state. Below feature level 6, it is empty on the other nodes.
+    /// The leader's state.
     pub state: RenewalState,
     /// When the stored certificate is due for renewal, if this node serves that certificate.
     pub renewal_s: Option<i64>,
@@ -90,9 +90,6 @@ impl Context {
         if let Some(error) = self.missing_prerequisite() {
             return Err(not_ready(&error.to_string()));
         }
-        if !state_store::is_available(&self.raft) {
-            return Err(not_ready("a node runs an older version; upgrade all nodes, and try again"));
-        }
         let value = serde_json::to_vec(&RenewalRequest { version: REQUEST_VERSION, skips_check })
             .map_err(|error| not_ready(&error.to_string()))?;
         let put = PutRequest { key: REQUEST_KEY.into(), value: value.into(), ..PutRequest::default() };
@@ -104,9 +101,6 @@ impl Context {
 
     /// The reason why the cluster cannot use ACME at all, if there is one.
     pub(crate) fn missing_prerequisite(&self) -> Option<Error> {
-        if self.raft.settings().domain.is_empty() && !self.all_nodes_answer_http() {
-            return Some(Error::NoDomain);
-        }
         (self.raft.peers().keyring().tls_mode() == TlsMode::Plain).then_some(Error::NoPeerTls)
     }
 }

@@ -1,9 +1,6 @@
 //! Stores the renewal state and the requests of `radioctl cert renew`, as plain JSON.
-//!
-//! Both keys are written only from feature level 6 on. Below it, each leader keeps the state in its own memory.
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::Level;
 use autoradio_runtime::watched::WatchExt;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -22,11 +19,6 @@ pub(crate) struct RenewalRequest {
     pub(crate) skips_check: bool,
 }
 
-/// Whether every node knows the two keys.
-pub(crate) fn is_available(raft: &RaftHandle) -> bool {
-    raft.read(|machine| machine.level()) >= Level::SIXTH
-}
-
 /// The stored state, or else the state that this node had when it was last the leader.
 pub(crate) fn load(ctx: &Context) -> RenewalState {
     match store::get(&ctx.raft, STATE_KEY) {
@@ -39,7 +31,7 @@ pub(crate) fn load(ctx: &Context) -> RenewalState {
 pub(crate) async fn save(ctx: &Context, state: &RenewalState) -> Result<(), Error> {
     ctx.problems.renewal.send_replace(state.clone());
     let value = serde_json::to_string(state)?;
-    if is_available(&ctx.raft) && store::get(&ctx.raft, STATE_KEY).is_none_or(|stored| stored != value.as_bytes()) {
+    if store::get(&ctx.raft, STATE_KEY).is_none_or(|stored| stored != value.as_bytes()) {
         store::put(&ctx.raft, STATE_KEY, value).await?;
     }
     Ok(())

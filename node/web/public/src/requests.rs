@@ -13,7 +13,7 @@ use std::{
 use autoradio_access::Anonymizer;
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{
-    Catalog, Command, Level, Machine, MountName, Response,
+    Catalog, Command, Machine, MountName, Response,
     library::{LibraryWrite, PlaylistName, QueueEdits, TrackId},
 };
 use autoradio_runtime::connection_limits::{FairLimiter, FairPermit, NetworkPrefix};
@@ -166,9 +166,7 @@ impl Requests {
             };
             let (repeat_ms, paused) = self.with_index(catalog, mount, due, look_up).await?;
             let repeat_ms = repeat_ms.ok_or(Refusal::UnknownSong)?;
-            let raft = &self.context.raft;
-            raft.read(|machine| machine.require_level(Level::NINTH)).map_err(|_| Refusal::NotUpgraded)?;
-            if !raft.has_majority() {
+            if !self.context.raft.has_majority() {
                 return Err(Refusal::NoMajority);
             }
             let cache = self.playback_of(mount);

@@ -78,11 +78,8 @@ fn stored_form_stays_readable() {
 }
 
 #[test]
-fn write_needs_the_level_and_a_valid_value() {
-    let (mut machine, at) = (Machine::default(), address("/old"));
-    machine.level = Level::EIGHTH;
-    assert!(matches!(machine.check_values(&put(&at, stream().to_json())), Err(Refusal::LevelTooLow { .. })));
-    machine.level = Level::NINTH;
+fn write_needs_a_valid_value() {
+    let (machine, at) = (Machine::default(), address("/old"));
     assert_eq!(machine.check_values(&put(&at, stream().to_json())), Ok(()));
     for bad in ["", r#"{"kind":"feed","mount":"/a"}"#, r#"{"kind":"stream","mount":"//other.test"}"#] {
         assert!(matches!(machine.check_values(&put(&at, bad)), Err(Refusal::Invalid { .. })), "{bad}");
@@ -91,7 +88,7 @@ fn write_needs_the_level_and_a_valid_value() {
 
 #[test]
 fn aliases_and_their_ports_are_limited() {
-    let mut machine = Machine { level: Level::NINTH, ..Machine::default() };
+    let mut machine = Machine::default();
     let is_full = |machine: &Machine, text| {
         matches!(machine.check_values(&put(&address(text), stream().to_json())), Err(Refusal::Full { .. }))
     };

@@ -66,15 +66,6 @@ pub enum CallerIdentity {
 }
 
 impl CallerIdentity {
-    /// The identity that a log entry can hold at `level`.
-    #[must_use]
-    pub fn at_level(self, level: crate::Level) -> Self {
-        match self {
-            Self::Panel { name, .. } if level < crate::Level::EIGHTH => Self::Trusted { name },
-            other => other,
-        }
-    }
-
     /// The name shown in the audit log.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::BinId;
 use crate::{
-    Budget, Command, Compare, CompareResult, CompareTarget, Identity, Machine, Mount, MountIdentity, MountName, Op,
-    PutRequest, Reassignment, Refusal, Response, TxnRequest, library::LibraryWrite, quota,
+    Budget, Identity, Machine, Mount, MountIdentity, MountName, PutRequest, Refusal, Response, library::LibraryWrite,
+    quota,
 };
 
 /// Changes the library and one mount, and deletes entries of the bin, all atomically. An interruption therefore cannot
@@ -89,25 +89,6 @@ impl BinWrite {
     #[must_use]
     pub fn while_in_bin(self, entries: &[BinId]) -> Self {
         Self { required: entries.iter().map(ToString::to_string).collect(), ..self }
-    }
-
-    /// The commands for a cluster below [`crate::Level::NINTH`], which has no bin. They are not atomic, and give the
-    /// earlier ids to new identities. Each one may run only if the one before it has succeeded.
-    #[must_use]
-    pub fn into_earlier_commands(self) -> Vec<Command> {
-        let Some(restored) = self.mount else { return vec![Command::Library(self.library)] };
-        let compare = |result, target| Compare { key: restored.name.key(), range_end: Bytes::new(), result, target };
-        let existence = if restored.exists { CompareResult::Greater } else { CompareResult::Equal };
-        let compare = vec![
-            compare(existence, CompareTarget::Create(0)),
-            compare(CompareResult::Less, CompareTarget::Mod(self.library.read_revision() + 1)),
-        ];
-        let put = TxnRequest { compare, success: vec![Op::Put(restored.put.clone())], failure: Vec::new() };
-        let ids = restored.identity().into_iter().flat_map(|MountIdentity { own, djs, .. }| {
-            [(None, own.id)].into_iter().chain(djs.into_iter().map(|(dj, identity)| (Some(dj), identity.id)))
-        });
-        let reassign = |(dj, id)| Command::Reassign(Reassignment { mount: restored.name.clone(), dj, id, undo: false });
-        [Command::Txn(put)].into_iter().chain(ids.map(reassign)).collect()
     }
 
     /// The most bytes that the command can add to the store.

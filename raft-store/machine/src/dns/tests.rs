@@ -25,9 +25,8 @@ impl Cluster {
         let mut cluster = Self { machine: Machine::default(), index: 0 };
         cluster.propose(&Command::Init(InitRequest { cluster_id: 7, members: vec![member] })).unwrap();
         cluster.propose(&put(Setting::Domain.key(), DOMAIN)).unwrap();
-        assert!(cluster.write("www", &[("A", "192.0.2.7")]).unwrap_err().contains("needs feature level 6"));
-        cluster.propose(&Command::MemberLevel { id: 1, level: Level::SIXTH }).unwrap();
-        cluster.propose(&Command::Raise { to: Level::SIXTH }).unwrap();
+        cluster.propose(&Command::MemberLevel { id: 1, level: crate::Level::SIXTH }).unwrap();
+        cluster.propose(&Command::Raise { to: crate::Level::SIXTH }).unwrap();
         cluster
     }
 

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AudioId, BroadcastKey, Clip, DOWNLOADS_MAX, Download, EPISODES_MAX, Episode, LibraryKey, PLAYLISTS_MAX, PREFIX,
-    Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX, parse,
+    Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX,
 };
 use crate::{
-    Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
+    Access, CallerIdentity, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
     listening::check_room, quota::VERSION_BYTES, schema,
 };
 
-/// Writes and deletes entries of the library atomically. Needs [`Level::EIGHTH`].
+/// Writes and deletes entries of the library atomically. Needs [`crate::Level::EIGHTH`].
 ///
 /// The response is [`Response::Txn`]. Its `succeeded` is false, and nothing is written, if an entry was written after
 /// `read_revision`.
@@ -52,12 +52,6 @@ impl LibraryWrite {
     pub fn track(self, id: TrackId, track: &Track) -> Self {
         let write = self.with(&LibraryKey::Track(id), Some(track)).discard(track.audio(id), None);
         track.cover_audio(id).into_iter().fold(write, |write, cover| write.discard(cover, None))
-    }
-
-    /// Also deletes a track, and lets its audio be deleted from `from_ms` on.
-    #[must_use]
-    pub fn delete_track(self, audio: AudioId, from_ms: u64) -> Self {
-        self.with(&LibraryKey::Track(audio.track), None::<&Track>).discard(audio, Some(from_ms))
     }
 
     /// Also deletes a track, and keeps its audio for the bin.
@@ -180,19 +174,11 @@ impl Machine {
 
     /// Checks the entries and the limits, before the command is proposed.
     pub(crate) fn check_library_write(&self, write: &LibraryWrite) -> Result<(), Refusal> {
-        self.require_level(Level::EIGHTH)?;
         let (mut tracks, mut playlists, mut episodes, mut uploads, mut downloads) = (0, 0, 0, 0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
             kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
-            self.require_level(match kind {
-                LibraryKey::Playlist(_) => parse::<Playlist>(value).map_or(Level::EIGHTH, |it| it.level()),
-                LibraryKey::Queue(_) => parse::<QueueEdits>(value).map_or(Level::EIGHTH, |it| it.level()),
-                LibraryKey::Episode(_) => parse::<Episode>(value).map_or(Level::EIGHTH, |it| it.level()),
-                LibraryKey::Download(_) => Level::NINTH,
-                _ => Level::EIGHTH,
-            })?;
             if self.store.get(&key).is_none() {
                 tracks += usize::from(matches!(kind, LibraryKey::Track(_)));
                 playlists += usize::from(matches!(kind, LibraryKey::Playlist(_)));

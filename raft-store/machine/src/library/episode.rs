@@ -14,7 +14,7 @@ use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
 
 use super::{AudioId, Library, Track, TrackId};
-use crate::{Catalog, Level, MountName, SharedMap, UniqueId, mount::is_default, show::Show};
+use crate::{Catalog, MountName, SharedMap, UniqueId, mount::is_default, show::Show};
 
 mod uploaded;
 
@@ -229,13 +229,6 @@ impl Episode {
     /// All the stored files: the audio and the cover.
     pub fn clips(&self) -> impl Iterator<Item = &Clip> {
         [&self.untrimmed].into_iter().chain(self.trim.as_ref().map(|trim| &trim.clip)).chain(&self.cover)
-    }
-
-    /// The lowest feature level at which every node understands this episode.
-    #[must_use]
-    pub fn level(&self) -> Level {
-        let has_details = !self.guid.is_empty() || self.season.or(self.number).is_some() || self.cover.is_some();
-        if self.is_uploaded() || has_details { Level::NINTH } else { Level::EIGHTH }
     }
 
     /// The chapters of [`Self::clip`].

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{InsertRule, Selection, Track, TrackId};
 use crate::{
-    Level, MountName, Slot, check_addressable,
+    MountName, Slot, check_addressable,
     mount::{check_duration, is_default},
     show::Times,
 };
@@ -129,10 +129,10 @@ pub struct Playlist {
     pub repeat_track_ms: u32,
     /// In a shuffled playlist, the shortest time before an artist plays again.
     pub repeat_artist_ms: u32,
-    /// In a shuffled playlist, the shortest time before an album plays again. Needs [`Level::NINTH`].
+    /// In a shuffled playlist, the shortest time before an album plays again.
     #[serde(skip_serializing_if = "is_default")]
     pub repeat_album_ms: u32,
-    /// Whether the limits of the US statutory licence for each artist and album apply. Needs [`Level::NINTH`].
+    /// Whether the limits of the US statutory licence for each artist and album apply.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub us_limits: bool,
     /// Makes the tracks inserts. With a clock, this is a *break*, which plays all its steps each time.
@@ -206,18 +206,6 @@ impl Playlist {
     pub const REPEAT_MS: RangeInclusive<u32> = 0..=24 * 3_600_000;
     /// The most steps of a clock, which is more than an hour has.
     pub const STEPS_MAX: usize = 100;
-
-    /// The feature level that the cluster needs, so that no node drops a setting.
-    #[must_use]
-    pub fn level(&self) -> Level {
-        let is_new = self.repeat_album_ms > 0
-            || [self.us_limits, self.on_time, self.exclusive, self.restart, self.requests].contains(&true)
-            || !matches!(self.insert, None | Some(InsertRule::EverySongs(_) | InsertRule::AtMinute(_)))
-            || self.has_times()
-            || self.selection != Selection::default()
-            || !self.clock.is_empty();
-        if is_new { Level::NINTH } else { Level::EIGHTH }
-    }
 
     /// Whether its tracks play as inserts, and not as songs.
     #[must_use]

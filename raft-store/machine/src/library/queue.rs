@@ -4,7 +4,7 @@ use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use super::{PlaylistName, TrackId};
-use crate::{Level, mount::is_default};
+use crate::mount::is_default;
 
 /// A track that plays before the rotation continues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,17 +65,6 @@ pub struct QueueEdits {
 impl QueueEdits {
     /// The most entries of each list.
     pub const LENGTH_MAX: usize = 100;
-
-    /// The feature level that the cluster needs, so that no node drops an edit.
-    #[must_use]
-    pub fn level(&self) -> Level {
-        let has_moved = self.requests.iter().any(|request| request.playlist.is_some());
-        if self.pins.is_empty() && self.listener_requests.is_empty() && !has_moved {
-            Level::EIGHTH
-        } else {
-            Level::NINTH
-        }
-    }
 
     /// Checks the limits.
     pub fn check(&self) -> Result<(), InvalidValue> {

@@ -99,7 +99,6 @@ impl Machine {
     /// Checks the entries and the limits on the number of accounts and bans. The check runs before the command is
     /// proposed, so concurrent commands can each pass it and together exceed a limit.
     pub(crate) fn check_list_write(&self, write: &ListWrite) -> Result<(), Refusal> {
-        self.require_level(Level::FIFTH)?;
         let (mut new, mut new_user_agents) = (0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };

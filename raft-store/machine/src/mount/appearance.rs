@@ -71,7 +71,7 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Codec, Level, Transcode};
+    use crate::{Codec, Transcode};
 
     /// Stored mounts must stay readable.
     const STORED: &str =
@@ -81,7 +81,6 @@ mod tests {
     fn copy_has_the_appearance_of_its_input_and_other_mounts_that_of_the_site() {
         let [jazz, copy, other] = ["/jazz", "/jazz.opus", "/other"].map(|name| MountName::parse(name).unwrap());
         let (mut catalog, stored) = (Catalog::default(), Mount::parse_for_write(STORED.as_bytes(), b"").unwrap());
-        assert_eq!(stored.level(), Level::NINTH);
         let transcode = Some(Transcode::new(jazz.clone(), Codec::Opus));
         catalog.mounts.insert(jazz, stored.into());
         catalog.mounts.insert(copy.clone(), Mount { transcode, ..Mount::default() }.into());

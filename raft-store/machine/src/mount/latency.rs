@@ -48,7 +48,6 @@ impl Mount {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Level;
 
     #[test]
     fn explicit_burst_overrides_the_latency() {
@@ -59,8 +58,8 @@ mod tests {
     }
 
     #[test]
-    fn latency_is_stored_by_name_and_needs_the_eighth_level() {
+    fn latency_is_stored_by_name() {
         let mount = Mount::from_json(br#"{"username":"source","password_hash":"x","latency":"low"}"#).unwrap();
-        assert_eq!((mount.latency, mount.level()), (Some(Latency::Low), Level::EIGHTH));
+        assert_eq!(mount.latency, Some(Latency::Low));
     }
 }

@@ -150,11 +150,6 @@ impl Publishing {
         CATEGORIES.iter().find(|(_, below)| below.contains(&own)).map(|(category, _)| *category)
     }
 
-    /// Whether a node below [`crate::Level::NINTH`] would drop or reject a setting.
-    pub(crate) fn needs_ninth_level(&self) -> bool {
-        self.email.is_some() || self.guid.is_some() || self.moved_to.is_some() || self.parent_category().is_some()
-    }
-
     pub(super) fn check(&self) -> Result<(), InvalidValue> {
         check_long_duration("expire_s", self.expire_s, Self::EXPIRE_S)?;
         check_text("author", self.author.as_deref())?;

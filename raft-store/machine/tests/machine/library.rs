@@ -52,24 +52,11 @@ fn operators_change_only_the_music_of_their_mounts() {
 }
 
 #[test]
-fn library_and_playlists_need_the_eighth_level() {
-    let mut run = station();
-    run.raise(Level::SEVENTH);
-    let mount = crate::mount_changes::mount(serde_json::json!({"playlist": ["night:2"]}));
-    for command in
-        [Command::Library(begin(&run, None).track(ID, &track(None))), Command::Put(put("autoradio/mounts/a", &mount))]
-    {
-        assert!(matches!(run.machine.check_values(&command), Err(Refusal::LevelTooLow { .. })));
-        assert_eq!(with_library().machine.check_values(&command), Ok(()));
-    }
-}
-
-#[test]
 fn stale_edit_does_not_bring_back_a_deleted_track() {
     let mut run = with_library();
     run.ok(Command::Library(begin(&run, None).track(ID, &track(None))));
     let edit = Command::Library(begin(&run, None).track(ID, &track(None)));
-    run.ok(Command::Library(begin(&run, None).delete_track(track(None).audio(ID), 5_000)));
+    run.ok(Command::Library(begin(&run, None).move_track_to_bin(ID).discard(track(None).audio(ID), Some(5_000))));
     assert!(matches!(run.ok(edit), Response::Txn { succeeded: false, .. }));
     let library = run.machine.catalog().library;
     assert_eq!((library.tracks.len(), library.discarded.len()), (0, 1));
@@ -96,7 +83,7 @@ fn every_version_writes_the_library_the_same() {
         start().track(ID, &track(Some("/a"))).track(other, &track(None)),
         start().playlist(&"Late night".parse().unwrap(), Some(&playlist)),
         start().queue(&"/dj/a.mp3".parse().unwrap(), Some(&edits)),
-        start().delete_track(track(None).audio(other), 5_000),
+        start().move_track_to_bin(other).discard(track(None).audio(other), Some(5_000)),
     ] {
         lines.push(Command::Library(write.clone()).encode().escape_ascii().to_string());
         run.ok(by(&run, "root", Command::Library(write)));

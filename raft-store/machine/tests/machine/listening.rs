@@ -1,4 +1,4 @@
-//! Listener accounts, bans, the link secret, and the feature level that they need.
+//! Listener accounts, bans and the link secret.
 
 use autoradio_machine::*;
 use serde_json::json;
@@ -43,35 +43,6 @@ fn with_mounts() -> Run {
         run.ok(put_mount(path, json!({})));
     }
     run
-}
-
-#[test]
-fn every_new_setting_and_key_needs_the_fifth_level() {
-    let mut run = cluster();
-    run.raise(Level::FOURTH);
-    let settings = json!({
-        "hidden": true, "intro": "file:a.mp3", "shoutcast": true, "shoutcast_port": 9001, "private": true,
-        "require_account": true, "auth_url": "http://a/", "auth_remove_url": "http://a/", "auth_header": "ok: 1",
-        "auth_timelimit_header": "limit:", "auth_forward_headers": ["cookie"], "auth_header_prefix": "h.",
-        "allow_countries": ["DE"], "deny_countries": ["FR"], "max_listen_time_ms": 1000,
-    });
-    let fields = settings.as_object().unwrap().iter();
-    let mut commands: Vec<_> = fields.map(|(field, value)| put_mount("/a", json!({field: value}))).collect();
-    for (key, value) in
-        [("extra-http-ports", "8000"), ("directory", "http://a/"), ("country-database", "/a"), ("link-key", SECRET)]
-    {
-        commands.push(Command::Put(put(&format!("{SETTINGS_PREFIX}{key}"), value)));
-    }
-    commands.extend([add_account(&run, "/a", "anna"), add_bans(&run, &[BanTarget::network("::1").unwrap()])]);
-    let too_low = Err(Refusal::LevelTooLow { needed: Level::FIFTH, level: Level::FOURTH });
-    for command in &commands {
-        assert_eq!(run.machine.check_values(command), too_low, "{command:?}");
-    }
-    assert_eq!(run.machine.check_values(&put_mount("/a", json!({"private": false, "intro": null}))), Ok(()));
-    run.raise(Level::FIFTH);
-    for command in &commands {
-        assert_eq!(run.machine.check_values(command), Ok(()), "{command:?}");
-    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{Alert, Condition, Level, MountName};
+use autoradio_machine::{Alert, Condition, MountName};
 use autoradio_placement::ClusterView;
 use jiff::tz::TimeZone;
 
@@ -17,8 +17,6 @@ pub(crate) struct Facts<'a> {
     pub(crate) view: &'a ClusterView,
     /// The cluster's time zone, unless this node lacks it.
     pub(crate) zone: Option<&'a TimeZone>,
-    /// The cluster's feature level.
-    pub(crate) level: Level,
     /// The cluster time, in milliseconds since 1970.
     pub(crate) now_ms: u64,
     /// The start of the last nightly backup to the configured place.

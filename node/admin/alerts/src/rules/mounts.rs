@@ -120,7 +120,7 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
         states.push((name.clone(), observed.state(view, matches!(dead_air, State::Holds(_)))));
         findings.set(Condition::DeadAir, name.as_str(), dead_air);
         findings.set(Condition::Fallback, name.as_str(), fallback);
-        if let Some(cause) = music::lateness(view, name).filter(|_| facts.level >= Condition::LateMusic.level()) {
+        if let Some(cause) = music::lateness(view, name) {
             let finding = Finding { name: name.to_string(), cause, mounts: observed.affected.clone() };
             findings.set(Condition::LateMusic, name.as_str(), State::Holds(finding));
         }

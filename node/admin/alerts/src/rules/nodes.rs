@@ -56,9 +56,7 @@ pub(super) fn observe(facts: &Facts<'_>, findings: &mut Findings) {
     }
     findings.set(Condition::NoMajority, "", majority(view));
     findings.set(Condition::OneCopy, "", copies(view));
-    if facts.level >= Condition::MissingAudio.level() {
-        findings.set(Condition::MissingAudio, "", missing_audio(view));
-    }
+    findings.set(Condition::MissingAudio, "", missing_audio(view));
     let has_retried = loads(view).all(|(_, load)| load.uptime_s >= RETRIED_WITHIN_S);
     let has_backup = view.settings.backup.url.is_empty()
         || facts.last_backup_ms.is_some_and(|time_ms| facts.now_ms.saturating_sub(time_ms) < DAY_MS);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_events::history::NoteKind;
-use autoradio_machine::{Condition, Level, MountName, NodeId};
+use autoradio_machine::{Condition, MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
     nodes::eligibility::is_alive,
@@ -66,7 +66,7 @@ pub(super) fn is_witness(facts: &Facts<'_>) -> bool {
     let earlier = view.catalog.members.keys().filter(|id| **id < view.me && is_eligible(**id));
     // A node that starts without a majority does not become ready, but it sees the outage.
     let is_alone = !view.quorum && has_started(view);
-    facts.level >= Level::NINTH && (is_eligible(view.me) || is_alone) && earlier.count() < WITNESSES
+    (is_eligible(view.me) || is_alone) && earlier.count() < WITNESSES
 }
 
 fn has_started(view: &ClusterView) -> bool {

@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::BTreeSet, sync::Arc};
 
 use autoradio_library::{TrackIndex, release_cover};
 use autoradio_machine::{
-    Catalog, Command, Compare, Level, ListWrite, Machine, Mount, MountName, Op, PutRequest, RangeRequest, Response,
+    Catalog, Command, Compare, ListWrite, Machine, Mount, MountName, Op, PutRequest, RangeRequest, Response,
     TxnRequest, UniqueId,
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
     library::{Download, Library, LibraryWrite, Track},
@@ -134,16 +134,9 @@ impl Restorer {
     }
 
     /// Returns false if another write came first.
-    fn apply(&mut self, mut command: Command) -> Result<bool, BackupError> {
+    fn apply(&mut self, command: Command) -> Result<bool, BackupError> {
         if self.context.stop.is_cancelled() {
             return Err(BackupError::Stopping);
-        }
-        if let Command::Bin(write) = command {
-            if self.read(Machine::level) < Level::NINTH {
-                let mut commands = write.into_earlier_commands().into_iter();
-                return commands.try_fold(true, |has_succeeded, command| Ok(has_succeeded && self.apply(command)?));
-            }
-            command = Command::Bin(write);
         }
         let response = match &mut self.copy {
             None => self.runtime.block_on(self.writer.propose(command)),

@@ -2,7 +2,7 @@
 
 use autoradio_episodes::Edit;
 use autoradio_library::Upload;
-use autoradio_machine::{Level, UniqueId, library::Episode};
+use autoradio_machine::{UniqueId, library::Episode};
 use autoradio_proto::{
     admin::{EpisodeEdit, UploadShowAudioReply, UploadShowAudioRequest},
     failure,
@@ -13,7 +13,6 @@ use sha2::{Digest, Sha256};
 use tonic::Status;
 
 use super::{Progress, describe, editor, progress, target::Scope, to_edit};
-use crate::error::from_refusal;
 
 /// The same file with the same title, time and guid is the same upload.
 fn upload_id(request: &UploadShowAudioRequest, edit: &Edit) -> UniqueId {
@@ -38,8 +37,6 @@ pub(super) async fn add(
         return Err(failure::invalid("a new episode has no broadcast; give either a broadcast or a new episode"));
     }
     let target = scope.permitted(&request.mount, &request.show).await?;
-    let level = scope.context.raft.read(|machine| machine.require_level(Level::NINTH));
-    level.map_err(|refusal| from_refusal(&refusal))?;
     let title = details.title.clone().filter(|title| !title.trim().is_empty());
     let edit = Edit { title: title.or_else(|| Some(default_title(&request.name))), ..to_edit(target, details) };
     let (id, name, show) = (upload_id(&request, &edit), target.name.clone(), target.show.id);

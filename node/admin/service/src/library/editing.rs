@@ -8,7 +8,7 @@ use std::{
 use autoradio_cluster::caller::Requester;
 use autoradio_library::UNDO_MS;
 use autoradio_machine::{
-    Level, MountName,
+    MountName,
     library::{Track, TrackId},
 };
 use autoradio_proto::{
@@ -27,14 +27,10 @@ use super::{
     from_library, permit,
     tracks::{info, task},
 };
-use crate::{Context, error::from_refusal, mounts};
+use crate::{Context, mounts};
 
 /// Each track stores its own copy of a cover.
 const COVER_TRACKS_MAX: usize = 100;
-
-fn require_new_nodes(context: &Context) -> Result<(), Status> {
-    context.raft.read(|machine| machine.require_level(Level::NINTH)).map_err(|refusal| from_refusal(&refusal))
-}
 
 /// The ids of the tracks, each once and in their order.
 fn find_all(visible: &Visible, tracks: &[String], count_max: usize) -> Result<Vec<TrackId>, Status> {
@@ -62,9 +58,6 @@ async fn choose(
     edit: &Edit,
     find: impl FnOnce(&Visible) -> Result<Vec<TrackId>, Status> + Send + 'static,
 ) -> Result<Chosen, Status> {
-    if edit.is_new() {
-        require_new_nodes(context)?;
-    }
     let visible = Visible::of(&context.raft, asker, mounts::current(&context.raft).await?).await?;
     let ids = visible.clone().search(find).await?;
     let owner = edit.owner(&visible.catalog, &ids)?;
@@ -104,9 +97,9 @@ pub(super) async fn edit_tracks(
     edit: Option<TrackEdit>,
     may_share_path: bool,
 ) -> Result<EditTracksReply, Status> {
-    // A client asks this before it begins a series of changes.
+    // radioctl 1.1.0 sends this request before `library sync`.
     if tracks.is_empty() && edit.is_none() {
-        return require_new_nodes(context).map(|()| EditTracksReply::default());
+        return Ok(EditTracksReply::default());
     }
     let edit = Edit::Fields { edit: Box::new(edit.unwrap_or_default()), may_share_path };
     let chosen = choose(context, asker, &edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;

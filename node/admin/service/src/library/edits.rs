@@ -130,22 +130,6 @@ fn edited_paths(track: &Track, edit: &TrackEdit) -> Result<Vec<String>, InvalidV
 }
 
 impl Edit {
-    /// Whether nodes of release 1.0.0 would ignore or undo the edit.
-    pub(super) fn is_new(&self) -> bool {
-        let Self::Fields { edit, .. } = self else { return true };
-        let none = TrackEdit::default();
-        let rest = TrackEdit {
-            artist: None,
-            title: None,
-            album: None,
-            label: None,
-            isrc: None,
-            path: None,
-            ..(**edit).clone()
-        };
-        TrackEdit { paths: Vec::new(), folder: None, ..rest } != none
-    }
-
     fn apply(&self, catalog: &Catalog, id: TrackId, old: &Track) -> Result<Track, Status> {
         let mut track = old.clone();
         let in_track = |error: InvalidValue| failure::invalid(error.within(old.path()));

@@ -16,9 +16,9 @@ mod tracks;
 mod unfinished;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_library::{LibraryError, Person, UNDO_MS};
+use autoradio_library::{LibraryError, Person};
 use autoradio_machine::{
-    Catalog, Command, Level, Machine, MountName, Response as Applied,
+    Catalog, Command, MountName, Response as Applied,
     bin::Item,
     library::{self, LibraryWrite, Track, TrackId},
 };
@@ -252,11 +252,7 @@ impl Library for AdminService {
         request: Request<DeleteTracksRequest>,
     ) -> Result<Response<DeleteTracksReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        let has_bin = context.raft.read(Machine::level) >= Level::NINTH;
-        let discard_ms = (!has_bin).then(|| context.clock.now_ms() + UNDO_MS);
-        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks, discard_ms))
-            .await
-            .map(Response::new)
+        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks)).await.map(Response::new)
     }
 
     async fn list_missing(&self, request: Request<ListMissingRequest>) -> Result<Response<ListMissingReply>, Status> {

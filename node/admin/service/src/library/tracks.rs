@@ -210,12 +210,7 @@ pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrac
     Ok(TrackPart { data, total_bytes: track.bytes, path: track.path().into() })
 }
 
-/// `discard_ms` is the time from which the audio may be deleted, in a cluster that has no bin.
-pub(super) fn delete(
-    visible: &Visible,
-    tracks: &[String],
-    discard_ms: Option<u64>,
-) -> Result<(LibraryWrite, DeleteTracksReply), Status> {
+pub(super) fn delete(visible: &Visible, tracks: &[String]) -> Result<(LibraryWrite, DeleteTracksReply), Status> {
     if !(1..=TRACKS_PER_CALL_MAX).contains(&tracks.len()) {
         return Err(failure::invalid(format!("delete 1 to {TRACKS_PER_CALL_MAX} tracks at a time")));
     }
@@ -223,12 +218,8 @@ pub(super) fn delete(
     let found = tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
     let owner = common_owner(found.values().map(|track| track.mount.as_ref()));
     let write = LibraryWrite::new(owner, visible.catalog.revision);
-    let write = found.iter().fold(write, |write, (id, track)| match discard_ms {
-        Some(from_ms) => write.delete_track(track.audio(*id), from_ms),
-        None => write.move_track_to_bin(*id),
-    });
-    let bin_ids =
-        found.iter().filter(|_| discard_ms.is_none()).map(|(id, track)| BinId::Track(track.audio(*id)).to_string());
+    let write = found.keys().fold(write, |write, id| write.move_track_to_bin(*id));
+    let bin_ids = found.iter().map(|(id, track)| BinId::Track(track.audio(*id)).to_string());
     let deleted = found.iter().map(|(id, track)| info(*id, track)).collect();
     Ok((write, DeleteTracksReply { deleted, bin_ids: bin_ids.collect() }))
 }

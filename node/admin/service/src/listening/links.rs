@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest,
-    Right, TxnRequest,
+    Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, LinkKey, MountName, Op, PutRequest, Right,
+    TxnRequest,
 };
 use autoradio_proto::{
     admin::{CreateLinkReply, LinkSecretRequest},
@@ -103,7 +103,6 @@ pub(super) async fn ensure_secret(raft: &RaftHandle) -> Result<LinkKey, Status> 
     if let Some(key) = current(raft).await?.link_key {
         return Ok(key);
     }
-    raft.read(|machine| machine.require_level(Level::FIFTH)).map_err(|refusal| from_refusal(&refusal))?;
     let txn = TxnRequest {
         compare: vec![compare(LINK_KEY.into(), CompareResult::Equal, CompareTarget::Create(0))],
         success: vec![Op::Put(put(&generate()?))],

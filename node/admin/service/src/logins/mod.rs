@@ -25,17 +25,13 @@ pub use upkeep::remove_expired_logins;
 use std::time::Duration;
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::Level;
-use autoradio_proto::failure;
 use tonic::Status;
 
 use crate::error::from_raft;
 
-/// Catches up with the leader, and checks that all nodes support logins. An older node could not read their commands.
+/// Catches up with the leader, so that no login is issued for a password or a role that has changed.
 async fn prepare_to_issue(raft: &RaftHandle) -> Result<(), Status> {
-    raft.barrier().await.map_err(|error| from_raft(&error))?;
-    let supported = raft.read(|machine| machine.require_level(Level::SEVENTH));
-    supported.map_err(|refusal| failure::conflict(refusal.to_string()))
+    raft.barrier().await.map_err(|error| from_raft(&error))
 }
 
 /// The end of a lifetime that starts at `start_ms`.

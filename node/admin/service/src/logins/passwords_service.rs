@@ -4,16 +4,13 @@ use std::time::Duration;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{
-    Access, AuthRefusal, Command, Level, Machine, Refusal,
+    Access, AuthRefusal, Command, Machine, Refusal,
     login::{DjInvitation, Grant, Invitation, LoginCommand, Proof, SecretHash},
 };
-use autoradio_proto::{
-    admin::{
-        DjReply, InvitationInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, ListInvitationsReply,
-        ListInvitationsRequest, ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest,
-        passwords_server::Passwords,
-    },
-    failure,
+use autoradio_proto::admin::{
+    DjReply, InvitationInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, ListInvitationsReply,
+    ListInvitationsRequest, ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest,
+    passwords_server::Passwords,
 };
 use tonic::{Request, Response, Status};
 
@@ -64,8 +61,6 @@ impl Passwords for AdminService {
         let (caller, InviteUserRequest { name, role, prefix }) = (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&caller).await?;
         mounts::current(&context.raft).await?;
-        let supported = context.raft.read(|machine| machine.require_level(Level::EIGHTH));
-        supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
         let console = console_url::choose(&context).await?;
         if role.is_empty() && prefix.is_empty() {
             context.raft.read(|machine| password_hash(machine, &name))?;
@@ -85,8 +80,6 @@ impl Passwords for AdminService {
         if !mounts::get(&context.raft, &mount).await?.0.djs.contains_key(&name) {
             return Err(djs::no_dj(&mount, &name));
         }
-        let supported = context.raft.read(|machine| machine.require_level(Level::NINTH));
-        supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
         let console = console_url::choose(&context).await?;
         let command = |hash, expires_ms| LoginCommand::InviteDj {
             hash,

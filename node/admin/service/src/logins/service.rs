@@ -49,7 +49,7 @@ impl LoginsService {
         Self { admin: AdminService::new(node) }
     }
 
-    /// Returns the node's context and the caller's identity, if the caller is an owner and all nodes support logins.
+    /// Returns the node's context and the caller's identity, if the caller is an owner.
     async fn for_issuer(&self, caller: &Requester) -> Result<(Context, CallerIdentity), Status> {
         let context = self.admin.for_owner(caller).await?;
         prepare_to_issue(&context.raft).await?;

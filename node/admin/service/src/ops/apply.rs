@@ -13,20 +13,17 @@ mod tests;
 use std::collections::BTreeMap;
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{
-    Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Level, Machine, Op, TxnRequest,
-};
+use autoradio_machine::{Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Op, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
     failure,
 };
-use autoradio_text::Message;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use self::plan::{Plan, Step, invalid_mount, plan};
-use crate::{context::Context, error::from_refusal, files, mounts, shows};
+use crate::{context::Context, files, mounts, shows};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -47,10 +44,9 @@ pub(super) async fn run(
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
     let has_shows = request.mounts.iter().any(|mount| mount.shows.is_some());
-    let level = context.raft.read(Machine::level);
     let clock = if has_shows || request.playlists.is_some() { Some(shows::clock(context).await?) } else { None };
     // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
-    let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref(), level)).await;
+    let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref())).await;
     let mut plan = planned.map_err(|error| Status::internal(error.to_string()))??;
     check_against_store(context, &catalog, &plan)?;
     if !dry_run {
@@ -73,26 +69,18 @@ pub(super) async fn run(
     Ok(reply)
 }
 
-/// Checks what the catalog does not show: the uploaded files, and the feature level.
+/// Checks what the catalog does not show: the uploaded files.
 fn check_against_store(context: &Context, before: &Catalog, plan: &Plan) -> Result<(), Status> {
     for Step { name, mount, .. } in &plan.mounts {
         let Some(mount) = mount else { continue };
         files::check(&context.raft, mount).map_err(|reason| invalid_mount(name, reason))?;
-        let supported = context.raft.read(|machine| machine.require_level(mount.level()));
-        supported.map_err(|refusal| invalid_mount(name, Message::parse(&refusal.to_string())))?;
         let stored = before.mounts.get(name);
         for show in mount.shows.iter().filter(|show| stored.is_none_or(|it| it.show(show.id) != Some(show))) {
             let checked = shows::check_references(context, &plan.after, name, show);
             checked.map_err(|reason| invalid_mount(name, reason.within(format_args!("show {:?}", show.name))))?;
         }
     }
-    context.raft.read(|machine| {
-        if !plan.aliases.is_empty() {
-            machine.require_level(Level::NINTH).map_err(|refusal| from_refusal(&refusal))?;
-        }
-        plan.playlists.iter().try_for_each(|step| step.check_level(machine))?;
-        plan.downloads.iter().try_for_each(|step| step.check_level(machine))
-    })
+    Ok(())
 }
 
 /// Makes the changes in an order in which none lacks what it refers to, and adds each to `done`.

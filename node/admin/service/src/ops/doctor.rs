@@ -17,7 +17,7 @@ use autoradio_proto::{
 };
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::{context::Context, station::domain};
 
@@ -67,11 +67,7 @@ async fn request_examination(context: &Context, node: NodeId) -> Result<Diagnost
         context.inspector.examine().await
     } else {
         let mut client = context.peers.client(node).map_err(|error| error.to_string())?;
-        let why = |status: Status| match status.code() {
-            Code::Unimplemented => "it runs an earlier version".to_owned(),
-            _ => status.message().to_owned(),
-        };
-        client.examine(ExamineRequest {}).await.map_err(why)?.into_inner()
+        client.examine(ExamineRequest {}).await.map_err(|status| status.message().to_owned())?.into_inner()
     };
     serde_json::from_str(&reply.json).map_err(|error| format!("invalid response: {error}"))
 }

@@ -52,7 +52,6 @@ impl AdminService {
     pub async fn request_backup(&self, caller: &Requester) -> Result<(), Status> {
         let context = self.for_owner(caller).await?;
         mounts::current(&context.raft).await?;
-        operations::check_supported(&context.raft)?;
         let view = view_now(&context);
         if view.settings.backup.url.is_empty() {
             return Err(failure::conflict(browse::no_place()));

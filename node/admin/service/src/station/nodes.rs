@@ -87,7 +87,6 @@ impl AdminService {
             return Ok(Removal::Done(Box::pin(remove_at_once(&context, caller, id, discard_data)).await?.discarded));
         }
         check_removal(&context, id)?;
-        operations::check_supported(&context.raft)?;
         // The caller may have agreed to a loss while the node was unreachable. It can now try to hand over its data.
         let has_failed = operations::read(&context.raft, Kind::Removal(id)).is_some_and(|(it, _)| it.error.is_some());
         let discard_data = discard_data && has_failed;

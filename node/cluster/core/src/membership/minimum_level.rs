@@ -56,7 +56,7 @@ async fn raise(raft: &RaftHandle) -> Result<(), RaftError> {
         return Ok(());
     }
     let (voters, members) = (raft.status().voters, raft.catalog().members);
-    let supporters = voters.iter().filter(|id| members.contains_key(id) && !behind.contains(id));
+    let supporters = voters.iter().filter(|id| members.contains_key(*id) && !behind.contains(id));
     if supporters.count() * 2 <= voters.len() {
         return Err(ConsensusError::Refused(refusal).into());
     }

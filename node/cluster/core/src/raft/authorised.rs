@@ -100,7 +100,7 @@ impl RaftHandle {
                 value_check::check(machine, command)?;
                 machine.permit_mount_changes(&who, command)?;
                 machine.permit_audio_changes(&who, command)?;
-                Ok(who.at_level(machine.level()))
+                Ok(who)
             })
         };
         let who = match authorise() {

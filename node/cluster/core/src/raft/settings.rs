@@ -35,7 +35,8 @@ pub fn init_settings<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFut
             success: settings.iter().map(|(setting, text)| put(setting.key(), text)).collect(),
             failure: vec![],
         };
-        raft.propose(Command::Txn(txn)).await.map(drop)
+        // These settings are part of forming the cluster, so they do not wait for its feature level.
+        raft.propose_admitted(&Command::Txn(txn)).await.map(drop)
     })
 }
 

@@ -1,6 +1,6 @@
 //! The facts that a mount's timeline needs beside its plays and source sessions.
 
-/// A fact about a period, as one node observed it. It needs feature level 9.
+/// A fact about a period, as one node observed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     /// The kind of fact.

@@ -57,7 +57,7 @@ pub enum Subject {
         /// The show's id and the episode's id, with a slash between them.
         episode: String,
     },
-    /// Playout played an insert. It needs feature level 9, as the next two do.
+    /// Playout played an insert.
     Insert(InsertPlay),
     /// A timed insert was due.
     Order(Order),
@@ -123,7 +123,7 @@ pub enum Way {
     Http,
     /// HLS.
     Hls,
-    /// HLS of a mount that can be rewound, from feature level 8 on.
+    /// HLS of a mount that can be rewound.
     DelayedHls {
         /// How much earlier the audio was on air.
         delay_ms: u32,
@@ -163,7 +163,7 @@ pub struct Play {
     pub label: String,
     /// The ISRC: 12 capitals and digits, without hyphens.
     pub isrc: String,
-    /// The id that playout gave the play. It needs feature level 9.
+    /// The id that playout gave the play.
     pub id: Option<u64>,
     /// The playlist from which playout took the song. It is stored only with an id.
     pub playlist: String,

@@ -173,9 +173,7 @@ pub fn public_health(view: &ClusterView) -> Health {
 /// A sentence that describes what still works and what does not while the cluster has no majority (invariant 5).
 #[must_use]
 pub fn without_majority(view: &ClusterView) -> String {
-    let audio = if view.loads.get(&view.me).is_some_and(|own| own.load.claims_need_majority) {
-        "Running streams continue, but no source or fallback can start until every node is upgraded"
-    } else if view.settings.sources_need_majority {
+    let audio = if view.settings.sources_need_majority {
         "Streams and fallbacks keep playing, but new sources are rejected because sources-need-majority is set"
     } else {
         "Streams, sources and fallbacks keep working"
@@ -247,8 +245,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         problems.push(format!("{name}'s clock is {skew}. Enable time synchronization: timedatectl set-ntp true."));
     }
     problems.extend(dns_problem(view, id, &report.load.dns).map(|problem| format!("{name} {problem}")));
-    let own = report.load.problems.iter().filter(|problem| !mount_warnings::concerns_a_mount(problem));
-    problems.extend(own.map(|problem| format!("{name}: {problem}.")));
+    problems.extend(report.load.problems.iter().map(|problem| format!("{name}: {problem}.")));
     let icecast = report.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
         problems.push(format!("Icecast on {name} is not running: {icecast}. The server's own port is not affected."));
@@ -423,7 +420,5 @@ mod tests {
         );
         Arc::make_mut(&mut cluster.view.settings).sources_need_majority = true;
         assert!(without_majority(&cluster.view).contains("new sources are rejected"));
-        cluster.load(1).claims_need_majority = true;
-        assert!(without_majority(&cluster.view).contains("until every node is upgraded"));
     }
 }

@@ -12,20 +12,6 @@ use crate::{
     status::transcode_problems,
 };
 
-/// How the messages about mounts begin in earlier releases, which report them in [`crate::Load::problems`].
-const EARLIER_BEGINNINGS: [&str; 10] = [
-    "/",
-    "a source of /",
-    "silence on /",
-    "file:",
-    "cannot use file:",
-    "the fallback ",
-    "the intro ",
-    "cannot transcode /",
-    "cannot announce /",
-    "ffmpeg cannot reproduce ",
-];
-
 /// A problem of mounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MountWarning {
@@ -41,12 +27,9 @@ pub fn all(view: &ClusterView) -> Vec<MountWarning> {
     let mut warnings = Vec::new();
     for &id in members_by_name(view) {
         let Some(report) = alive_report(view, id) else { continue };
-        let load = &report.load;
-        let current = load.mount_warnings.iter().map(|(mount, text)| (Some(mount.clone()), text));
-        let earlier = load.problems.iter().filter(|text| concerns_a_mount(text));
-        let earlier = earlier.chain(Some(&load.transcoder.problem).filter(|text| !text.is_empty()));
-        warnings.extend(current.chain(earlier.map(|text| (first_mount(text), text))).map(|(mount, text)| {
-            MountWarning { mounts: Vec::from_iter(mount), text: format!("{}: {text}.", node_label(view, id)) }
+        warnings.extend(report.load.mount_warnings.iter().map(|(mount, text)| MountWarning {
+            mounts: vec![mount.clone()],
+            text: format!("{}: {text}.", node_label(view, id)),
         }));
     }
     warnings.extend(transcode_problems::missing_encoders(view));
@@ -95,15 +78,6 @@ pub fn by_mount(view: &ClusterView) -> BTreeMap<MountName, Vec<String>> {
     texts
 }
 
-/// Whether an entry of [`crate::Load::problems`] is an earlier release's message about a mount.
-pub(crate) fn concerns_a_mount(text: &str) -> bool {
-    EARLIER_BEGINNINGS.iter().any(|beginning| text.starts_with(beginning))
-}
-
-fn first_mount(text: &str) -> Option<MountName> {
-    MountName::parse(text.split(' ').find(|word| word.starts_with('/'))?.trim_end_matches([':', ','])).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use autoradio_machine::{Codec, Transcode};
@@ -124,10 +98,9 @@ mod tests {
 
     #[test]
     fn each_problem_of_a_mount_leaves_the_cluster_healthy() {
-        let faults: [fn(&mut Example); 4] = [
+        let faults: [fn(&mut Example); 3] = [
             |it| it.load(2).mount_warnings = vec![(name("/a"), "anything about /a".into())],
             |it| it.load(2).refused = [(name("/a"), "it is no audio".into())].into(),
-            |it| it.load(2).transcoder.problem = "/a cannot be made here: liquidsoap ended".into(),
             |it| it.mount("/a").transcode = Some(Transcode::new(name("/live"), Codec::Aac)),
         ];
         for fault in faults {
@@ -136,35 +109,6 @@ mod tests {
             cluster.mount("/live");
             fault(&mut cluster);
             assert_only_warns(&cluster, "/a");
-        }
-    }
-
-    #[test]
-    fn reports_of_earlier_releases_are_told_apart() {
-        let reporting = |text: &str| {
-            let mut cluster = Example::nodes(2);
-            cluster.load(2).problems = vec![text.into()];
-            cluster
-        };
-        for text in [
-            "a source of /a has been silent for more than 2s",
-            "silence on /a would not be noticed: no ffmpeg",
-            "file:b.mp3 cannot be heard on /a: it is empty",
-            "cannot use file:b.mp3 as the intro of /a: it is too long",
-            "the fallback silence cannot play on /a: autoradio cannot generate silence in audio/ac3",
-            "the fallback file:b.mp3 cannot play on /a in mp3: no ffmpeg",
-            "the intro file:b.mp3 cannot play on /a: no ffmpeg",
-            "cannot transcode /a on this node: liquidsoap ended",
-            "cannot announce /a and 2 more to the directory http://yp.test: HTTP 503",
-            "ffmpeg cannot reproduce the codec setup of /a (vorbis)",
-            "/a: new listeners are rejected, because requests to the authentication backend fail",
-        ] {
-            assert_only_warns(&reporting(text), text);
-        }
-        for text in ["Icecast does not take its new configuration; see /a", "cannot record: the disk does not respond"]
-        {
-            let found = health(&reporting(text).view);
-            assert_eq!((found.status, found.mount_warnings.len()), (HealthStatus::Degraded, 0), "{text}");
         }
     }
 }

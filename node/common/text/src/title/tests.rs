@@ -24,7 +24,7 @@ fn long_text_is_truncated_and_a_long_url_is_dropped() {
 }
 
 #[test]
-fn strings_and_bytes_of_earlier_releases_are_cleaned_when_read() {
+fn stored_title_is_cleaned_when_read() {
     // MessagePack's fixstr and bin 8.
     for stored in [&b"\xa7a';\x1b\x1f/b"[..], b"\xc4\x07a';\x1b\x1f/b"] {
         let title: Title = rmp_serde::from_slice(stored).unwrap();

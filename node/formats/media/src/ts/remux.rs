@@ -34,18 +34,6 @@ const LATER_PACKETS_MAX: usize = 100;
 /// No encoder shows a picture longer after decoding it.
 const DELAY_TICKS_MAX: i64 = 10 * TICKS_PER_S;
 
-/// The queues in which earlier releases ordered the tracks. They are only read in a handover.
-#[derive(Debug, Default, Deserialize)]
-struct EarlierQueues {
-    video: EarlierQueue,
-    audio: EarlierQueue,
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct EarlierQueue {
-    units: Vec<(u64, Unit)>,
-}
-
 /// Remuxes one programme.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Remuxer {
@@ -59,10 +47,7 @@ pub(super) struct Remuxer {
     audio: BytesMut,
     /// The time of the next audio packet.
     audio_time: Option<i64>,
-    #[serde(default = "resumed_aligner")]
     aligner: Aligner,
-    #[serde(default, rename = "interleaver", skip_serializing)]
-    earlier: Option<EarlierQueues>,
     cutter: Cutter,
     /// The newest time stamp, on a clock that does not wrap.
     #[serde(default)]
@@ -78,10 +63,6 @@ fn new_aligner() -> Aligner {
     Aligner::new(TICKS_PER_S, false, Some(h264::annex_b(&blank::H264_UNITS).into()))
 }
 
-fn resumed_aligner() -> Aligner {
-    new_aligner().resumed()
-}
-
 impl Remuxer {
     pub(super) fn new(programme: Programme) -> Self {
         Self {
@@ -91,7 +72,6 @@ impl Remuxer {
             audio: BytesMut::new(),
             audio_time: None,
             aligner: new_aligner(),
-            earlier: None,
             cutter: Cutter::new(programme),
             time: None,
             sound_ticks: 0.0,
@@ -117,7 +97,6 @@ impl Remuxer {
         let Some(stream) = self.cutter.programme.streams.iter().position(|it| it.pid == u16::from(packet.pid())) else {
             return;
         };
-        self.adopt_earlier_queues();
         let mut units = Vec::new();
         self.assemblers[stream].push(stream as u8, packet, &mut units);
         let is_video = stream == usize::from(VIDEO) && packet.payload().is_some();
@@ -131,23 +110,12 @@ impl Remuxer {
 
     /// Writes out everything that is buffered. If `is_truncated`, the stream ended in the middle of a picture.
     pub(super) fn finish(&mut self, is_truncated: bool, cuts: &mut Vec<Cut>) {
-        self.adopt_earlier_queues();
         let units: Vec<_> = (0..).zip(&mut self.assemblers).filter_map(|(stream, it)| it.finish(stream)).collect();
         units.into_iter().filter(|_| !is_truncated).for_each(|unit| self.route(unit));
         self.end_picture();
         self.write(true);
         self.cutter.finish();
         cuts.append(&mut self.cutter.cuts);
-    }
-
-    fn adopt_earlier_queues(&mut self) {
-        let Some(EarlierQueues { video, audio }) = self.earlier.take() else { return };
-        video.units.into_iter().for_each(|(_, picture)| self.queue_picture(picture, Slice::Other));
-        if let Some(container) = self.cutter.programme.audio_container() {
-            let rest = (std::mem::take(&mut self.audio), self.audio_time);
-            audio.units.iter().for_each(|(_, packet)| self.push_audio(container, packet));
-            (self.audio, self.audio_time) = rest;
-        }
     }
 
     fn route(&mut self, unit: Unit) {

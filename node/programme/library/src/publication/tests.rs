@@ -27,7 +27,7 @@ impl Station {
         let levels = Levels { length_us: 9_000_000, end_us: 9_000_000, loudness_cdb, ..Levels::default() };
         let (paths, sha256) = (vec![content.path.clone()], content.sha256.clone());
         let new = Track { paths, sha256, levels, added_ms: self.now_ms, ..Track::default() };
-        let publication = Publication { content, id, new: &new, has_bin: true };
+        let publication = Publication { content, id, new: &new };
         let Some(changes) = publication.changes(&self.catalog, &mut self.index) else { return false };
         for (id, track) in changes {
             match track {

@@ -10,13 +10,12 @@ use autoradio_cluster::{
     raft::{RaftError, RaftHandle},
 };
 use autoradio_machine::{
-    Command, Compare, DeleteRequest, Level, NodeId, Op, PutRequest, RangeRequest, Revision, TxnRequest, hex_id,
+    Command, Compare, DeleteRequest, NodeId, Op, PutRequest, RangeRequest, Revision, TxnRequest, hex_id,
 };
-use autoradio_proto::{failure, keep};
+use autoradio_proto::keep;
 use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tonic::Status;
 
 use super::Progress;
 
@@ -93,12 +92,6 @@ pub fn removals(raft: &RaftHandle) -> Vec<Stored> {
     let request = RangeRequest { key, range_end, ..RangeRequest::default() };
     let pairs = raft.read(|machine| machine.range(&request)).into_iter().flat_map(|found| found.kvs);
     pairs.filter_map(|pair| Some((serde_json::from_slice(&pair.value).ok()?, pair.mod_revision))).collect()
-}
-
-/// Fails unless all nodes run operations. A node of an earlier version would ignore the request.
-pub fn check_supported(raft: &RaftHandle) -> Result<(), Status> {
-    let supported = raft.read(|machine| machine.require_level(Level::EIGHTH));
-    supported.map_err(|refusal| failure::conflict(refusal.to_string()))
 }
 
 /// Stores a request for `node`, in place of an earlier one of the same kind.

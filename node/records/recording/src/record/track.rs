@@ -83,7 +83,7 @@ impl Track {
         let (earlier_blocks, skipped_us) = (earlier.len(), self.skipped_us(earlier, start_us).unwrap_or(0));
         for (index, Captured { epoch, block, is_untimed }) in captured.into_iter().enumerate() {
             let EpochSource { node, priority, slot_start_ms, resends, .. } = epoch.source;
-            // Earlier releases cannot read a name with a source. Mounts have ids once no node runs such a release.
+            // A file name has a source only after an id, which a mount lacks until its old data is migrated.
             let has_source = node.is_some() && !tick.mount_id.is_none();
             let description = Description {
                 mount: self.mount.clone(),

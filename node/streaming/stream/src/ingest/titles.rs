@@ -65,7 +65,7 @@ impl Ingest {
         let identity = self.authenticate(mount, credentials, from).await?;
         let Some(title) = title else { return Ok(TitleOutcome::Accepted) };
         tracing::info!(%mount, title = title.text(), "new title");
-        self.set_or_defer(mount, identity.dj, self.context().readable_title(&title)).await;
+        self.set_or_defer(mount, identity.dj, title).await;
         Ok(if cannot_carry_titles(self.context(), mount) { TitleOutcome::StatusOnly } else { TitleOutcome::Accepted })
     }
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
+use autoradio_machine::{Claim, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF, WAIT_MAX},
@@ -55,9 +55,6 @@ pub enum Urgency {
 pub struct HeldClaim {
     /// The claim's fencing number.
     pub epoch: u64,
-    /// The node lease that the claim depends on. It is set only below feature level 4, because at those levels a claim
-    /// ends when its lease does.
-    pub lease: Option<LeaseId>,
     /// The node that held the replaced claim. It may be this node.
     pub previous_holder: Option<NodeId>,
 }
@@ -80,17 +77,6 @@ impl Claims {
     /// The handles of the node that makes the claims.
     pub fn context(&self) -> &Context {
         &self.context
-    }
-
-    /// Whether all members support provisional claims, which take effect before they are written to the store.
-    fn may_be_provisional(&self) -> bool {
-        self.context.raft.read(Machine::level) >= Level::FOURTH
-    }
-
-    /// Whether a mount can be claimed now. While any member runs an earlier version, claiming requires a majority.
-    pub fn can_claim(&self) -> bool {
-        let raft = &self.context.raft;
-        self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
     }
 
     /// Queries other nodes about a mount.
@@ -148,8 +134,8 @@ pub async fn claim_if(
         let has_moved = holder.is_some_and(|holder| has_moved(holder, origin));
         let store_timeout = if has_moved { MOVED_STORE_TIMEOUT } else { claims.context().deadline(live).timeout() };
         match record(claims, live, origin, replaces, store_timeout).await {
-            Ok((epoch, lease)) => {
-                return Ok(HeldClaim { epoch, lease, previous_holder: holder.map(|holder| holder.node) });
+            Ok(epoch) => {
+                return Ok(HeldClaim { epoch, previous_holder: holder.map(|holder| holder.node) });
             }
             Err(StoreError::Changed) => {}
             Err(error) => return Err(ClaimError::NotRecorded(error)),
@@ -199,20 +185,15 @@ pub(super) async fn reclaim<T, F: Future<Output = Result<T, ClaimError>>>(
     }
 }
 
-/// Records a claim that supersedes all claims up to the epoch `replaces`. Returns its epoch and its lease, if it has
-/// one.
+/// Records a claim that supersedes all claims up to the epoch `replaces`. Returns its epoch.
 async fn record(
     claims: &Claims,
     live: &LiveMount,
     origin: &Origin,
     replaces: u64,
     store_timeout: Duration,
-) -> Result<(u64, Option<LeaseId>), StoreError> {
+) -> Result<u64, StoreError> {
     let (ctx, raft, mount) = (claims.context(), &claims.context().raft, live.name());
-    if !claims.may_be_provisional() {
-        let origin = Origin { epoch: None, ..origin.clone() };
-        return store(raft, mount, &origin, replaces).await.map(|(revision, lease)| (revision, Some(lease)));
-    }
     let epoch = claims.epochs.next(ctx, live).await;
     let origin = Origin { epoch: Some(epoch), ..origin.clone() };
     let stored = tokio::select! {
@@ -221,7 +202,7 @@ async fn record(
         stored = store(raft, mount, &origin, replaces) => stored,
     };
     match stored {
-        Ok(_) => {}
+        Ok(()) => {}
         Err(StoreError::Changed) => return Err(StoreError::Changed),
         Err(error) => {
             let limit = ctx.peers.consensus_timeout(Duration::from_millis(LIVENESS_TIMEOUT_MS)) + WAIT_MAX;
@@ -242,7 +223,7 @@ async fn record(
             report.held = Some(Arc::new(origin));
         }
     });
-    Ok((epoch, None))
+    Ok(epoch)
 }
 
 /// Waits until a claim must stop waiting for the store. That requires that this node knows the claims of all reachable

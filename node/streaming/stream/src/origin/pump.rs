@@ -389,9 +389,8 @@ impl Pump {
     }
 
     fn set_title(&mut self, title: &Title) {
-        let title = self.ctx().readable_title(title);
         self.output.set_title(title.clone());
-        self.enqueue([StreamItem::Title(title)]);
+        self.enqueue([StreamItem::Title(title.clone())]);
     }
 
     fn enqueue(&mut self, items: impl IntoIterator<Item = StreamItem>) {

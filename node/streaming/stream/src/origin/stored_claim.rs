@@ -33,23 +33,20 @@ fn stored(raft: &RaftHandle, mount: &MountName) -> Option<(u64, Revision)> {
     Some((epoch.unwrap_or(kv.mod_revision.unsigned_abs()), kv.mod_revision))
 }
 
-/// Stores a claim, unless the stored claim's epoch is higher than `replaces`. Returns the new claim's revision and
-/// lease.
+/// Stores a claim, unless the stored claim's epoch is higher than `replaces`.
 pub(super) async fn store(
     raft: &RaftHandle,
     mount: &MountName,
     origin: &Origin,
     replaces: u64,
-) -> Result<(u64, LeaseId), StoreError> {
+) -> Result<(), StoreError> {
     let lease = node_lease(raft).await?;
     let (present, revision) = stored(raft, mount).unwrap_or_default();
     if present > replaces {
         return Err(StoreError::Changed);
     }
     match propose(raft, Command::Txn(claim_origin(mount, revision, origin, lease))).await {
-        Ok(ProposalResult { response: Response::Txn { succeeded: true, .. }, revision, .. }) => {
-            Ok((revision.unsigned_abs(), lease))
-        }
+        Ok(ProposalResult { response: Response::Txn { succeeded: true, .. }, .. }) => Ok(()),
         // The other claim is in the catalog now, because the proposal was applied here.
         Ok(_) => Err(StoreError::Changed),
         Err(error) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {

@@ -100,7 +100,7 @@ pub async fn sweep(ctx: Context) {
                 ClaimState::Provisional(origin) if may_write && writes.len() < WRITES_MAX => {
                     writes.spawn(async move {
                         match store(&raft, &name, &origin, origin.epoch.unwrap_or_default()).await {
-                            Ok(_) => {
+                            Ok(()) => {
                                 tracing::info!(mount = %name, epoch = origin.epoch, "the provisional claim is stored")
                             }
                             Err(error) => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Catalog, LeaseId, Origin, OriginKind};
+use autoradio_machine::{Catalog, Origin, OriginKind};
 use autoradio_media::{
     Container, Cut, EpochSource, Frame, InputPoint, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter,
 };
@@ -282,12 +282,8 @@ impl Writer {
         self.append(vec![frame]);
     }
 
-    /// Checks the writer's claim against `catalog` and this node's current `lease`.
-    pub fn claim_status(&self, catalog: &Catalog, lease: Option<LeaseId>) -> ClaimStatus {
-        // Treat the claim as held while the catalog is too old to contain it.
-        if self.held.lease.is_some() && catalog.revision.unsigned_abs() < self.held.epoch {
-            return ClaimStatus::Held;
-        }
+    /// Checks the writer's claim against `catalog`.
+    pub fn claim_status(&self, catalog: &Catalog) -> ClaimStatus {
         if !self.live.is_in(catalog) {
             return ClaimStatus::Deleted;
         }
@@ -297,10 +293,9 @@ impl Writer {
                 ClaimStatus::Lost
             }
             Some(_) if self.live.with_log(MountLog::lowest_accepted_epoch) > self.held.epoch => ClaimStatus::Fenced,
-            Some(_) if self.live.slot().needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
-            // Without a majority the node's lease is unknown, and the claim counts as held.
-            Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
-            _ => ClaimStatus::Lost,
+            Some(_) if self.live.slot().needs_merge() => ClaimStatus::Forked,
+            Some(_) => ClaimStatus::Held,
+            None => ClaimStatus::Lost,
         }
     }
 

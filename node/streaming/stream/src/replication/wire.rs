@@ -49,9 +49,8 @@ pub(super) fn take_epoch(batch: &mut peer::FrameBatch) -> Option<EpochStart> {
     let (epoch, content_type) = (batch.frames.first()?.epoch, std::mem::take(&mut batch.content_type));
     let start = EpochStart::new(epoch, content_type, batch.continues.map(position_from_wire));
     let Some(details) = batch.details.take() else {
-        // An earlier release describes its newest frames, which may belong to a later epoch.
-        let is_fallback = batch.is_fallback && batch.end.is_none_or(|end| end.epoch <= epoch);
-        return Some(EpochStart { source: EpochSource::undescribed(is_fallback), ..start });
+        // An epoch from before 1.1.0 lasts as long as its source is handed over from process to process.
+        return Some(EpochStart { source: EpochSource::undescribed(batch.is_fallback), ..start });
     };
     let peer::EpochDetails { node, priority, slot_start_ms, dj, agent, encoder, resends, .. } = details;
     let kind = EPOCH_KINDS.get(details.kind as usize).copied().unwrap_or_default();
@@ -177,12 +176,8 @@ mod tests {
     }
 
     #[test]
-    fn fallback_flag_of_an_earlier_release_describes_only_its_newest_epoch() {
-        let is_fallback = |epoch| {
-            let end = Some(peer::Position { epoch, seq: 9 });
-            let mut batch = with_frame(peer::FrameBatch { is_fallback: true, end, ..peer::FrameBatch::default() });
-            take_epoch(&mut batch).unwrap().source.is_fallback()
-        };
-        assert_eq!([7, 9].map(is_fallback), [true, false]);
+    fn epoch_without_details_stays_a_fallbacks() {
+        let start = EpochStart { source: EpochSource::undescribed(true), ..EpochStart::new(7, "audio/mpeg", None) };
+        assert_eq!(take_epoch(&mut with_frame(epoch_to_wire(&start))), Some(start));
     }
 }

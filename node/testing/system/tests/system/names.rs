@@ -73,7 +73,6 @@ fn unbound_resolves_the_stations_records() {
     let mut cluster = Cluster::idle(2, &["--icecast", "off"]);
     cluster.init();
     let dkim = format!("v=DKIM1; p={}", "k".repeat(1_500));
-    // A new cluster needs a moment to reach its feature level.
     wait_until("a record can be added", TIMEOUT, || {
         (cluster.radioctl(1, &["dns", "add", "host2", "A", "192.0.2.9"]).0 == 0).then_some(())
     });

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
-use autoradio_machine::{Catalog, Level, MountName};
+use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{EpochKind, EpochSource, FrameKind, MountLog, Position};
 use autoradio_placement::deadline::millis;
 use autoradio_runtime::aligned;
@@ -169,7 +169,6 @@ pub(super) fn start(ctx: &Context) {
 fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
     let (history, catalog) = (&ctx.reporter.history, ctx.raft.catalog());
     let now_ms = history.now_ms();
-    let has_play_ids = ctx.raft.read(|machine| machine.require_level(Level::NINTH)).is_ok();
     trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
     for live in ctx.logs.all() {
         let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
@@ -180,9 +179,9 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         let describe = |title: Title, source: &EpochSource| {
             let is_own = source.node == Some(ctx.raft.node_id());
             // Other sources only pass playout's titles on, and not at their exact times.
-            let insert = title.insert().filter(|_| has_play_ids && source.kind == EpochKind::Playout);
+            let insert = title.insert().filter(|_| source.kind == EpochKind::Playout);
             let content = Content {
-                play_id: title.play_id().filter(|_| has_play_ids),
+                play_id: title.play_id(),
                 title: title.without_insert(),
                 source: source_of(&catalog, mount, source),
                 is_own,

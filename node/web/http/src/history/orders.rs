@@ -8,7 +8,7 @@ mod rules;
 use std::time::Duration;
 
 use autoradio_events::history::PartGuard;
-use autoradio_machine::{Level, MountName};
+use autoradio_machine::MountName;
 use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_runtime::aligned;
 use autoradio_timetable::time_zone;
@@ -24,7 +24,7 @@ pub(super) fn start(ctx: &Context) {
         Box::pin(async move {
             let mut recorder = Recorder::default();
             while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
-                if ctx.clock.is_settled() && ctx.raft.read(|machine| machine.require_level(Level::NINTH)).is_ok() {
+                if ctx.clock.is_settled() {
                     stop.run_until_cancelled(recorder.poll(ctx)).await;
                 }
             }

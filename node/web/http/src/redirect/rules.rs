@@ -97,7 +97,7 @@ pub(crate) fn for_source(
     with_inlets(&view.catalog).contains(mount).then_some(())?;
     let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_stand_in());
     let is_origin = |member: &Member| claim.is_some_and(|claim| claim.origin.node == member.id);
-    let candidates = running(view).filter(|(member, load)| load.icecast_takes_sources && !is_origin(member));
+    let candidates = running(view).filter(|(member, _)| !is_origin(member));
     let (member, _) = candidates.min_by_key(|(member, load)| (member.id != view.me, load.listeners))?;
     let encoded = |text: &str| percent_encode(text, b"-._~");
     let login =
@@ -117,7 +117,7 @@ mod tests {
         it.mount("/a");
         for id in 1..=3 {
             it.member(id).public.max_clients = 1_000;
-            (it.load(id).icecast, it.load(id).icecast_takes_sources) = ("running".into(), true);
+            it.load(id).icecast = "running".into();
         }
         it
     }

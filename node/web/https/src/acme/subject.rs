@@ -132,12 +132,10 @@ pub(super) async fn choose(
         return Ok((zone, DelegationCheck::Failed(conflict)));
     }
     Ok(match delegation::check(ctx, domain).await? {
-        DelegationCheck::Failed(reason) if !needs_wildcard && ctx.all_nodes_answer_http() => {
-            match names_that_point_here(&view, domain).await {
-                Ok(names) => (Subject::Names(names), DelegationCheck::Passed),
-                Err(other) => (zone, DelegationCheck::Failed(format!("{other}, and {reason}"))),
-            }
-        }
+        DelegationCheck::Failed(reason) if !needs_wildcard => match names_that_point_here(&view, domain).await {
+            Ok(names) => (Subject::Names(names), DelegationCheck::Passed),
+            Err(other) => (zone, DelegationCheck::Failed(format!("{other}, and {reason}"))),
+        },
         check => (zone, check),
     })
 }

@@ -93,10 +93,7 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Level,
-        show::{Publishing, Show},
-    };
+    use crate::show::{Publishing, Show};
 
     /// Stored episodes must stay readable, so this text may only gain fields.
     const STORED: &str = concat!(
@@ -114,11 +111,10 @@ mod tests {
     }
 
     #[test]
-    fn stored_upload_is_read_and_needs_the_ninth_level() {
+    fn stored_upload_is_read() {
         let episode = stored();
-        assert_eq!((episode.check(), episode.level(), episode.clips().count()), (Ok(()), Level::NINTH, 2));
+        assert_eq!((episode.check(), episode.clips().count()), (Ok(()), 2));
         assert_eq!((episode.upload_id, episode.season, episode.number), (Some(UniqueId(42)), Some(2), Some(14)));
-        assert_eq!(Episode::default().level(), Level::EIGHTH);
     }
 
     #[test]

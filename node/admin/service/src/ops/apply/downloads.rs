@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    Catalog, Level, Machine, MountName, UniqueId,
+    Catalog, MountName, UniqueId,
     library::{DOWNLOADS_MAX, Download},
 };
 use autoradio_proto::{
@@ -12,7 +12,7 @@ use autoradio_proto::{
     failure,
 };
 use autoradio_settings::{Resource, omitted};
-use autoradio_text::{Message, unicode};
+use autoradio_text::unicode;
 use tonic::Status;
 
 use super::{
@@ -40,12 +40,6 @@ fn subject<'a>(mount: &'a str, path: &'a str) -> Subject<'a> {
 }
 
 impl DownloadStep {
-    /// Checks that every node can store the download.
-    pub(super) fn check_level(&self, machine: &Machine) -> Result<(), Status> {
-        let subject = subject(&self.change.name, &self.change.item);
-        machine.require_level(Level::NINTH).map_err(|refusal| subject.rejected(Message::parse(&refusal.to_string())))
-    }
-
     /// Applies the settings to the current download, because a check may have changed its state since the plan.
     pub(super) async fn write(&self, context: &Context, caller: &Requester) -> Result<(), Status> {
         let Self { id, mount, settings, .. } = self.clone();

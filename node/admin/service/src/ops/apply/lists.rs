@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    ALERTS_KEY, Alert, Catalog, Machine,
+    ALERTS_KEY, Alert, Catalog,
     library::{LibraryWrite, PLAYLISTS_MAX, Playlist, PlaylistName},
 };
 use autoradio_proto::{
@@ -16,7 +16,7 @@ use autoradio_proto::{
 };
 use autoradio_schedule::Clock;
 use autoradio_settings::{Resource, omitted};
-use autoradio_text::{Message, plural, redact};
+use autoradio_text::{plural, redact};
 use tonic::Status;
 
 use super::{
@@ -53,12 +53,6 @@ impl PlaylistStep {
             (false, false) => 2,
         };
         self.after.as_ref().map_or_else(|| 5 - self.before.as_deref().map_or(0, depth), depth)
-    }
-
-    /// Checks that every node can store the playlist.
-    pub(super) fn check_level(&self, machine: &Machine) -> Result<(), Status> {
-        let supported = self.after.as_ref().map_or(Ok(()), |playlist| machine.require_level(playlist.level()));
-        supported.map_err(|refusal| playlist_subject(self.name.as_str()).rejected(Message::parse(&refusal.to_string())))
     }
 
     pub(super) async fn write(&self, context: &Context, caller: &Requester) -> Result<(), Status> {

@@ -1,7 +1,7 @@
 //! Plans the DJs and the shows of one mount.
 
 use autoradio_cluster::password;
-use autoradio_machine::{Dj, Level, Mount, MountName, UniqueId, show::Show};
+use autoradio_machine::{Dj, Mount, MountName, UniqueId, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjSettings, MountChange, SettingChange, ShowSettings, WantedDj, WantedMount};
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
@@ -25,8 +25,6 @@ pub(super) struct Parts<'a> {
     pub(super) name: &'a MountName,
     /// `None` if the request lists neither shows nor playlists.
     pub(super) clock: Option<&'a Clock>,
-    /// The cluster's feature level.
-    pub(super) level: Level,
     pub(super) prune: bool,
     pub(super) dry_run: bool,
 }
@@ -57,7 +55,7 @@ impl Parts<'_> {
             let before = mount.djs.get(name).cloned();
             let (password, base) = match before.clone() {
                 dj if !password_hash.is_empty() => {
-                    check_given_hash(password_hash, self.level).map_err(|reason| subject.rejected(reason))?;
+                    check_given_hash(password_hash).map_err(|reason| subject.rejected(reason))?;
                     (String::new(), Dj { password_hash: password_hash.clone(), ..dj.unwrap_or_default() })
                 }
                 Some(dj) => (String::new(), dj),
@@ -114,7 +112,7 @@ impl Parts<'_> {
             let before = at.map_or_else(|| Show { id, ..Show::default() }, |at| mount.shows[at].clone());
             let settings = with_track_id(&self.view.catalog, self.name, settings.clone());
             let settings = settings.map_err(|reason| subject.rejected(reason))?;
-            let show = schedule::apply(mount, &before, &settings, &omitted(&settings), clock, self.level);
+            let show = schedule::apply(mount, &before, &settings, &omitted(&settings), clock);
             let show = show.map_err(|reason| subject.rejected(reason))?;
             // Replies state the defaults in force, so a file may set them without changing anything.
             if at.is_some() && (show.read(), show.relay()) == (before.read(), before.relay()) {

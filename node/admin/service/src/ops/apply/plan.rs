@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_machine::{Alert, Catalog, Level, Mount, MountName};
+use autoradio_machine::{Alert, Catalog, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
     failover::{fallback, transcode},
@@ -62,13 +62,8 @@ pub(super) fn invalid_mount(name: &MountName, reason: impl Into<Message>) -> Sta
     failure::invalid(Message { reason, ..message })
 }
 
-/// Shows and playlists need `clock`. `level` is the cluster's feature level.
-pub(super) fn plan(
-    view: &ClusterView,
-    request: &ApplyMountsRequest,
-    clock: Option<&Clock>,
-    level: Level,
-) -> Result<Plan, Status> {
+/// Shows and playlists need `clock`.
+pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Option<&Clock>) -> Result<Plan, Status> {
     let (mut after, mut mounts, mut listed, mut unchanged) = (view.clone(), Vec::new(), BTreeSet::new(), 0);
     let mut warnings = Vec::new();
     for wanted in &request.mounts {
@@ -82,7 +77,7 @@ pub(super) fn plan(
             continue;
         }
         let mut mount = plan_mount(view, &name, wanted, &request.known_settings, &mut report)?;
-        let parts = Parts { view, name: &name, clock, level, prune: request.prune, dry_run: request.dry_run };
+        let parts = Parts { view, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
         parts.plan(&mut mount, wanted, &mut report)?;
         unchanged += report.unchanged;
         warnings.append(&mut report.warnings);
@@ -219,7 +214,7 @@ mod tests {
     use crate::ops::apply::transactions;
 
     fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, Status> {
-        super::plan(view, request, None, Level::LATEST).map(|plan| plan.mounts)
+        super::plan(view, request, None).map(|plan| plan.mounts)
     }
 
     fn request(sids: impl Iterator<Item = u32>) -> ApplyMountsRequest {

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{
-    Level,
-    library::{Playlist, Track, TrackId},
-};
+use autoradio_machine::library::{Playlist, Track, TrackId};
 use autoradio_proto::admin::{
     PlaylistContent, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs, WantedDownload, WantedDownloads,
     WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
@@ -57,7 +54,7 @@ fn station() -> ApplyMountsRequest {
 
 /// Applies the request to the view, and returns a line for each change.
 fn apply(view: &mut ClusterView, request: &ApplyMountsRequest) -> Result<Vec<String>, Status> {
-    let plan = plan(view, request, Some(&Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 }), Level::LATEST)?;
+    let plan = plan(view, request, Some(&Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 }))?;
     let mut changes: Vec<_> = plan.mounts.into_iter().flat_map(|step| step.changes).collect();
     changes.extend(plan.playlists.into_iter().map(|step| step.change));
     changes.extend(plan.downloads.into_iter().map(|step| step.change));
@@ -192,10 +189,12 @@ fn earlier_show_stays_without_inserts_and_a_track_is_exported_by_its_path() {
     let shows = &mut request.mounts[0].shows.as_mut().unwrap().items;
     shows.push(from_value(json!({"name": "Bulletin", "slots": ["Sun 9:00-9:05"], "track": "latest.mp3"})).unwrap());
     let clock = Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 };
-    view.catalog = plan(&view, &ApplyMountsRequest { alerts: None, ..request.clone() }, Some(&clock), Level::EIGHTH)
-        .unwrap()
-        .after;
     request.alerts = None;
+    view.catalog = plan(&view, &request, Some(&clock)).unwrap().after;
+    // Shows from before 1.1.0 are stored without inserts.
+    let name = autoradio_machine::MountName::parse(&request.mounts[0].name).unwrap();
+    let mount = Arc::make_mut(view.catalog.mounts.get_mut(&name).unwrap());
+    mount.shows.iter_mut().find(|show| show.name == "Jazz").unwrap().inserts = false;
     assert_eq!(apply(&mut view, &request).unwrap(), [""; 0]);
     let exported = export(&view.catalog);
     let shows = &exported.mounts[0].shows.as_ref().unwrap().items;
@@ -234,8 +233,7 @@ fn changes_have_the_warnings_of_the_single_commands() {
     request.mounts[0].shows = Some(WantedShows::default());
     request.playlists.as_mut().unwrap().items[0].content =
         Some(PlaylistContent { folders: vec!["Jaz".into()], ..PlaylistContent::default() });
-    let warnings =
-        plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 }), Level::LATEST).unwrap().warnings;
+    let warnings = plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 })).unwrap().warnings;
     let expected = [
         "/live.mp3: show \"Jazz\": anna has no show or time any more, and may now send at any time",
         "playlist \"night\": the folder Jaz has no tracks for this playlist yet",

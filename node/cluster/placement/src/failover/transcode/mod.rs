@@ -23,9 +23,6 @@ pub struct TranscoderLoad {
     pub uses_ffmpeg: bool,
     /// The node's idle CPU, in percent.
     pub idle_percent: u8,
-    /// Why liquidsoap failed. Only earlier releases set this field; later releases report the failure as a mount
-    /// problem.
-    pub problem: String,
 }
 
 impl TranscoderLoad {

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use autoradio_media::{
-    EpochSource, EpochStart, MountLog, UnchainedLog,
+    MountLog, UnchainedLog,
     playout::{TOLERANCE_US, micros},
 };
 use serde::{Deserialize, Serialize};
@@ -23,9 +23,6 @@ pub struct SavedMount {
     /// since 1970.
     #[serde(default)]
     playout_end_us: Option<i64>,
-    /// For earlier releases, whose epochs do not describe their source.
-    #[serde(default)]
-    ends_with_fallback: bool,
     #[serde(default)]
     listener_delay: Option<ListenerDelay>,
 }
@@ -44,25 +41,19 @@ impl LiveMount {
         let (as_sent, one_chain, one) = self.feeds.save();
         let (log, lead_us) = self.with_log(|log| (log.clone(), self.playout.lead_us()));
         let playout_end_us = lead_us.map(|lead| wall_clock_us().saturating_add(lead));
-        let (created, ends_with_fallback) = (self.created, log.ends_with_fallback());
         let listener_delay = self.playout.listener_delay();
-        SavedMount { created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback, listener_delay }
+        SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, listener_delay }
     }
 
     /// Restores the mount from a snapshot. Call this before the mount has a source or listeners. Returns false if the
     /// snapshot belongs to a different mount with the same name.
-    pub fn restore(&self, mut saved: SavedMount) -> bool {
+    pub fn restore(&self, saved: SavedMount) -> bool {
         if saved.created != self.created {
             return false;
         }
         if saved.log.newest().is_some() {
             let lead_us = saved.playout_end_us.map_or(0, |end| end.saturating_sub(wall_clock_us()));
             self.playout.set_lead_us(lead_us.min(TOLERANCE_US));
-        }
-        if let Some(newest) = saved.log.newest_epoch().filter(|_| saved.ends_with_fallback).cloned()
-            && let Err(error) = saved.log.begin_epoch(EpochStart { source: EpochSource::undescribed(true), ..newest })
-        {
-            tracing::debug!(mount = %self.name, %error, "cannot mark the newest epoch as a fallback's");
         }
         *self.log.write().expect(UNPOISONED) = saved.log;
         self.feeds.restore(saved.as_sent, saved.one_chain, saved.one);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin, OriginKind};
+use autoradio_machine::{Catalog, Claim, Dj, Origin, OriginKind};
 use autoradio_media::{EpochStart, playout::SourceKind};
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, REVIEW_INTERVAL, SENDING_WITHIN, request_time},
@@ -30,7 +30,7 @@ impl Pump {
         mut titles: mpsc::Receiver<Title>,
     ) -> EndReason {
         let raft = self.ctx().raft.clone();
-        let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
+        let mut catalogs = raft.watch_catalog();
         let stop = self.control.stop.clone();
         let (_counted, mut read_due) = (self.ctx().logs.count_source(), None);
         self.output.update_buffer(self.claims.context());
@@ -65,10 +65,9 @@ impl Pump {
                     }
                 }
                 Ok(()) = catalogs.changed() => {}
-                Ok(()) = leases.changed() => {}
             }
             let catalog = catalogs.latest();
-            match stop.run_until_cancelled(self.react(&catalog, leases.latest())).await {
+            match stop.run_until_cancelled(self.react(&catalog)).await {
                 None => return EndReason::Stopped,
                 Some(Some(ended)) => return ended,
                 Some(None) => {}
@@ -116,7 +115,7 @@ impl Pump {
 
     /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
     /// returns the reason.
-    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
+    async fn react(&mut self, catalog: &Catalog) -> Option<EndReason> {
         self.check_schedule(catalog).await;
         self.poll_conversion();
         let ended = self.end_reason(catalog).or_else(|| {
@@ -127,7 +126,7 @@ impl Pump {
             return ended;
         }
         self.apply_settings(catalog);
-        let status = self.output.writer().map(|writer| writer.claim_status(catalog, lease));
+        let status = self.output.writer().map(|writer| writer.claim_status(catalog));
         let contests = matches!(&status, Some(ClaimStatus::Overtaken(rival)) if self.contests(rival));
         // Listeners on other nodes can enter a merge epoch at once only if it begins at a join point.
         let must_merge = contests || status == Some(ClaimStatus::Forked);

@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Level, Machine};
 use autoradio_media::{Cut, FrameKind, InputPoint, Position, playout::micros};
 
 use super::Pump;
@@ -56,8 +55,6 @@ pub(super) struct TranscoderInput {
     lag: Lag,
     /// The audio at the start of the output that must still be left out. `None` once the output plays.
     skip_us: Option<i64>,
-    /// Earlier releases would take the marks for those of a sender.
-    may_mark: bool,
 }
 
 impl Pump {
@@ -90,7 +87,6 @@ impl Pump {
             counted,
             lag: Lag { us: received_us, ..Lag::default() },
             skip_us: Some(received_us - backlog_us),
-            may_mark: self.ctx().raft.read(Machine::level) >= Level::NINTH,
         });
         self
     }
@@ -115,7 +111,7 @@ impl TranscoderInput {
 
     /// The point that the output has reached, without its last `queued_us`.
     pub(super) fn point(&self, queued_us: i64) -> Option<InputPoint> {
-        self.log.with_log(|log| log.point_before(self.counted, self.lag.us + queued_us)).filter(|_| self.may_mark)
+        self.log.with_log(|log| log.point_before(self.counted, self.lag.us + queued_us))
     }
 }
 

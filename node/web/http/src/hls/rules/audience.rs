@@ -45,15 +45,9 @@ impl CountingNodes {
     /// a node counts takes one of its listener slots.
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
-        let load = |id: &NodeId| view.loads.get(id).map(|report| &report.load);
-        let counts = |id: &NodeId| *id == view.me || (is_alive(view, *id) && load(id).is_some_and(|it| it.counts_hls));
+        let counts = |id: &NodeId| *id == view.me || is_alive(view, *id);
         let members = view.catalog.members.iter().filter(|(id, _)| counts(id));
-        let mut nodes: Vec<_> = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
-        // Use equal weights if any node runs an older version, because older versions use no weights and all nodes must
-        // compute the same assignment. An older version does not report `needed_bytes_per_s`.
-        if nodes.iter().any(|(id, _)| load(id).is_some_and(|it| it.needed_bytes_per_s.is_none())) {
-            nodes.iter_mut().for_each(|(_, weight)| *weight = 1);
-        }
+        let nodes = members.map(|(id, member)| (*id, member.public.max_clients.max(1))).collect();
         Self { me: view.me, nodes }
     }
 

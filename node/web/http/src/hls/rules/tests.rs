@@ -46,7 +46,6 @@ fn segment_waits_for_replicas_unless_they_are_dead_or_overdue() {
 #[test]
 fn nodes_agree_on_the_counting_node_and_identical_players_count_twice() {
     let mut it = Example::nodes(5);
-    (1..=5).for_each(|node| it.load(node).counts_hls = true);
     let groups: Vec<_> = (0..100).map(|n| client_group([192, 0, 2, n].into(), "mpv", "")).collect();
     let counting = |it: &Example, me| {
         let view = ClusterView { me, ..it.view.clone() };
@@ -61,18 +60,13 @@ fn nodes_agree_on_the_counting_node_and_identical_players_count_twice() {
 }
 
 #[test]
-fn small_node_counts_few_groups_once_all_nodes_use_weights() {
+fn small_node_counts_few_groups() {
     let mut it = Example::nodes(3);
     for (id, max_clients) in [(1, 1_000), (2, 1_000), (3, 100)] {
         it.member(id).public.max_clients = max_clients;
-        (it.load(id).counts_hls, it.load(id).needed_bytes_per_s) = (true, Some(0));
     }
     let nodes = CountingNodes::of(&it.view);
     assert!((70..130).contains(&(0..2_100).filter(|group| nodes.node_for(*group) == 3).count()));
-    it.load(2).needed_bytes_per_s = None;
-    let (nodes, mix) = (CountingNodes::of(&it.view), autoradio_placement::seeded_hash::mix);
-    let of_earlier_version = |group: u64| (1..=3).max_by_key(|id| mix(group ^ mix(*id)));
-    assert!((0..2_100).all(|group| Some(nodes.node_for(group)) == of_earlier_version(group)));
 }
 
 #[test]

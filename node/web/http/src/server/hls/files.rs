@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_access::Applicant;
 use autoradio_icy::{paths::Resource, response_heads::RefusalReason};
-use autoradio_machine::{Level, Machine, MountName};
+use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, Format,
     hls::{
@@ -128,9 +128,7 @@ impl FileRequest<'_> {
         // Video segments end at key frames, so they may be longer than usual.
         let period_ms = (segment.duration_flicks / (FLICKS_PER_S / 1_000)).max(segment.mark.length.seconds() * 1_000);
         let (content_type, memory_file) = (segment.content_type(), window.file_of(&segment));
-        // Earlier releases would export a stored delay as an unknown way of listening.
-        let notes_delay = rewind_s(self.applicant.settings).is_some() && ctx.raft.read(Machine::level) >= Level::EIGHTH;
-        let aired_ms = segment.mark.wall_clock_ms.filter(|_| notes_delay);
+        let aired_ms = segment.mark.wall_clock_ms.filter(|_| rewind_s(self.applicant.settings).is_some());
         Ok(File { content_type, body: segment.data, memory_file, period_ms, aired_ms })
     }
 

@@ -43,8 +43,6 @@ pub(crate) enum Refusal {
     Busy,
     #[error("The request cannot be stored while most of the station's servers are unreachable. Try again later.")]
     NoMajority,
-    #[error("This station can take requests once all its servers have been upgraded.")]
-    NotUpgraded,
     #[error("The station could not confirm this. Try again later.")]
     Failed,
 }
@@ -69,7 +67,6 @@ impl Refusal {
             Self::ListFull => (429, "ListFull"),
             Self::Busy => (503, "Busy"),
             Self::NoMajority => (503, "NoMajority"),
-            Self::NotUpgraded => (503, "NotUpgraded"),
             Self::Failed => (503, "Failed"),
         }
     }
