@@ -19,7 +19,7 @@ impl RecordsService for Context {
 
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status> {
         match request.kind.as_str() {
-            "" | Recordings::NAME => self.recordings.serve_peer(request).await,
+            Recordings::NAME => self.recordings.serve_peer(request).await,
             Library::NAME => self.sources.playout.library().serve_peer(request).await,
             _ => Err(Status::unimplemented("this node does not know that kind of files; upgrade it")),
         }

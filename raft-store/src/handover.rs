@@ -3,7 +3,7 @@
 //!
 //! The target sends its vote requests as [`RpcKind::TransferVote`], which voters grant even though their leader is
 //! alive. They still check that the candidate's log is up to date, so no entry can be lost. openraft's own transfer is
-//! not used, because releases before 1.1.0 do not understand it.
+//! not used, because 1.1.0 sends and expects these messages.
 
 use std::{
     sync::{
@@ -108,14 +108,11 @@ impl Consensus {
     /// Handles the leader's request to take over: starts an election and waits for its result.
     pub(crate) async fn handle_take_over(&self, payload: &[u8]) -> Result<(), ConsensusError> {
         let status = self.status();
-        // Earlier releases send an empty payload, without the requesting leader.
-        if !payload.is_empty() {
-            let by: Ballot = decode_payload(payload)?;
-            if (status.term, status.leader) != (by.0, Some(by.1)) {
-                // Reject a delayed request from an earlier leader. Starting an election now would break the current
-                // leader's lease.
-                return Err(ConsensusError::NotLeader { leader: status.leader });
-            }
+        let by: Ballot = decode_payload(payload)?;
+        if (status.term, status.leader) != (by.0, Some(by.1)) {
+            // Reject a delayed request from an earlier leader. Starting an election now would break the current
+            // leader's lease.
+            return Err(ConsensusError::NotLeader { leader: status.leader });
         }
         if self.disk_waits.is_stalled() {
             return Err(ConsensusError::Membership("the target node's disk is stalled".into()));

@@ -30,7 +30,6 @@ const IN_FLIGHT_MAX: usize = 64;
 /// interval.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
 
-/// A heartbeat request.
 #[derive(Debug, Serialize, Deserialize)]
 struct Heartbeat {
     leader: NodeId,
@@ -40,20 +39,13 @@ struct Heartbeat {
     applied: LogIndex,
 }
 
-/// The response to a heartbeat.
+/// The node's configured election timeout follows this in the message.
 #[derive(Debug, Serialize, Deserialize)]
 struct HeartbeatResponse {
     /// Whether the node promises not to vote for another candidate for the duration of a lease.
     promises: bool,
     /// Whether the node follows this leader and has reached the heartbeat's applied index.
     follows: bool,
-}
-
-/// Decodes a [`HeartbeatResponse`], followed by the node's configured election timeout. Earlier releases neither send
-/// nor read the timeout.
-fn read_response(response: &[u8]) -> Option<(HeartbeatResponse, Duration)> {
-    let earlier = |_| messages::decode(response).map(|reply| (reply, Options::ELECTION.0));
-    messages::decode(response).or_else(earlier).ok()
 }
 
 /// The heartbeat state for one node.
@@ -161,7 +153,8 @@ impl Consensus {
         let call = self.transport.call(node, addr, RpcKind::Heartbeat, payload, limit);
         // Errors need no handling: the node's last acknowledgement simply gets older.
         let answer = self.closing.run_until_cancelled(call).await?.ok()?;
-        let (HeartbeatResponse { promises, follows }, election_timeout) = read_response(&answer)?;
+        let (HeartbeatResponse { promises, follows }, election_timeout) =
+            messages::decode::<(HeartbeatResponse, Duration)>(&answer).ok()?;
         if promises {
             self.quorum.record_ack(request.term, node, sent_at);
         } else {
@@ -179,15 +172,6 @@ impl Consensus {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn responses_are_readable_across_releases() {
-        let (reply, timeout) = (|| HeartbeatResponse { promises: true, follows: false }, Duration::from_secs(5));
-        let (earlier, current) = (messages::encode(&reply()).unwrap(), messages::encode(&(reply(), timeout)).unwrap());
-        assert!(messages::decode::<HeartbeatResponse>(&current).unwrap().promises);
-        assert_eq!(read_response(&earlier).unwrap().1, Options::ELECTION.0);
-        assert_eq!(read_response(&current).unwrap().1, timeout);
-    }
 
     #[test]
     fn node_with_shorter_timeout_gets_more_heartbeats() {

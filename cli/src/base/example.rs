@@ -93,6 +93,7 @@ pub(crate) fn healthy() -> StatusReply {
         health: "healthy".into(),
         quorum: true,
         can_lose: 1,
+        voters_spare: 1,
         voters: 3,
         answered_by: "host1".into(),
         revision: 412,
@@ -117,7 +118,7 @@ pub(crate) fn impaired() -> StatusReply {
 pub(crate) fn degraded() -> StatusReply {
     let mut reply = healthy();
     reply.health = "degraded".into();
-    reply.can_lose = 0;
+    (reply.can_lose, reply.voters_spare) = (0, 0);
     reply.nodes[1].state = "silent".into();
     reply.nodes[1].heard_ms = Some(98_000);
     reply.nodes[2].icecast = "crashed, again in 8 s".into();
@@ -135,7 +136,7 @@ pub(crate) fn no_majority() -> StatusReply {
     let mut reply = healthy();
     reply.health = "unavailable".into();
     reply.quorum = false;
-    reply.can_lose = 0;
+    (reply.can_lose, reply.voters_spare) = (0, 0);
     for node in &mut reply.nodes[1..] {
         node.role = "voter".into();
         node.state = "silent".into();
@@ -157,6 +158,7 @@ pub(crate) fn single_node() -> StatusReply {
         nodes: vec![NodeInfo { bwlimit_mbit_per_s: 0, max_clients: 0, listeners: 0, ..node(1, "leader") }],
         mounts: Vec::new(),
         can_lose: 0,
+        voters_spare: 0,
         voters: 1,
         ..healthy()
     }

@@ -284,11 +284,7 @@ impl Session {
         folder: Option<ObjectFolder>,
     ) -> Result<TransferResult, CliError> {
         let (bar, (responses, sent), mut object) = (progress::spinner(what), mpsc::channel(1), Vec::new());
-        let message = match start.selection {
-            Some(_) => transfer_input::Message::SelectiveStart(start.clone()),
-            None => transfer_input::Message::Start(start.clone()),
-        };
-        let first = TransferInput { message: Some(message) };
+        let first = TransferInput { message: Some(transfer_input::Message::Start(start.clone())) };
         let input = tokio_stream::StreamExt::chain(tokio_stream::once(first), ReceiverStream::new(sent));
         let mut messages =
             self.call_keep(what, self.timeout, async |mut keep: Keep| keep.transfer(input).await).await?;

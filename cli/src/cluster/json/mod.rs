@@ -114,7 +114,7 @@ impl From<wire::StatusReply> for Status {
             quorum: it.quorum,
             voters: it.voters,
             can_lose: it.can_lose,
-            voters_spare: it.voters_spare.unwrap_or(it.can_lose),
+            voters_spare: it.voters_spare,
             data: it.data,
             last_backup: it.last_backup,
             problems: it.problems,

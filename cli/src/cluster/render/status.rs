@@ -159,8 +159,7 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     if !reply.quorum {
         return format!("No majority. {without_majority}");
     }
-    let voters_spare = reply.voters_spare.unwrap_or(reply.can_lose);
-    if reply.can_lose == 0 && voters_spare > 0 {
+    if reply.can_lose == 0 && reply.voters_spare > 0 {
         let lacks_copy = reply.data.iter().any(|kind| kind.copies.is_none_or(|copies| copies < 2));
         return match lacks_copy {
             true => "The cluster may lose data if a node fails, because some data has no second copy yet.".into(),
@@ -383,7 +382,7 @@ mod tests {
     fn fault_tolerance_sentences() {
         let said = [(true, 1, 0), (true, 2, 0), (true, 3, 1), (true, 3, 0), (true, 5, 2), (false, 3, 0)].map(
             |(quorum, voters, can_lose)| {
-                fault_tolerance(&StatusReply { quorum, voters, can_lose, ..example::healthy() })
+                fault_tolerance(&StatusReply { quorum, voters, can_lose, voters_spare: can_lose, ..example::healthy() })
             },
         );
         insta::assert_snapshot!(said.join("\n"));

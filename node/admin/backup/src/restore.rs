@@ -79,7 +79,6 @@ fn check(start: &TransferStart, selection: &Selection, is_member: bool) -> Resul
 /// [`Self::take_new_cluster`].
 pub struct Restore<'a> {
     store: &'a dyn ObjectStore,
-    start: &'a TransferStart,
     progress: &'a Progress,
     selection: Selection,
     runs: Vec<Run>,
@@ -112,7 +111,7 @@ impl<'a> Restore<'a> {
                 add(&mut result, CONFIGURATION, whole);
             }
             let saved = if needs_store { Some(parse_store(file).await?) } else { None };
-            Ok(Self { store, start, progress, selection, runs, is_member, saved, result })
+            Ok(Self { store, progress, selection, runs, is_member, saved, result })
         })
     }
 
@@ -147,7 +146,7 @@ impl<'a> Restore<'a> {
         context: &'a Context,
         writer: Arc<dyn RestoreWriter>,
     ) -> BoxFuture<'a, Result<TransferResult, BackupError>> {
-        let Self { store, start, progress, selection, runs, saved, mut result, .. } = self;
+        let Self { store, progress, selection, runs, saved, mut result, .. } = self;
         let source = Source { context, store, progress, is_dry_run: selection.dry_run };
         let work = Box::pin(async move {
             let Some(saved) = saved else {
@@ -158,7 +157,7 @@ impl<'a> Restore<'a> {
             };
             let mut restored = Box::pin(restore_items::run(source, writer, result.run, saved, &selection)).await?;
             copy_data(source, &runs, &mut restored, &mut result).await?;
-            report(&restored.items, start.wants_items, &mut result);
+            report(&restored.items, &mut result);
             Ok(result)
         });
         Box::pin(async move { context.stop.run_until_cancelled(work).await.unwrap_or(Err(BackupError::Stopping)) })
@@ -207,8 +206,7 @@ fn describe(item: &Candidate) -> RestoredItem {
     RestoredItem { kind: info.kind, mount: info.mount, name: info.name, state: info.state, notes: info.notes }
 }
 
-/// Adds the items to the result. An earlier radioctl shows only notes and problems.
-fn report(items: &[Candidate], wants_items: bool, result: &mut TransferResult) {
+fn report(items: &[Candidate], result: &mut TransferResult) {
     let mut configuration = Transferred::default();
     for item in items {
         let is_configuration = !matches!(item.kind, Kind::History | Kind::Recordings);
@@ -221,10 +219,7 @@ fn report(items: &[Candidate], wants_items: bool, result: &mut TransferResult) {
         }
         match item.state {
             State::Pending | State::Present => result.present_items += 1,
-            _ if wants_items => result.items.push(describe(item)),
-            State::Restored if is_configuration => configuration.note(format!("restored {}", item.label())),
-            State::Skipped => configuration.note(format!("left out {}: {}", item.label(), item.notes.join("; "))),
-            State::Restored | State::Failed => {}
+            State::Restored | State::Skipped | State::Failed => result.items.push(describe(item)),
         }
     }
     add(result, CONFIGURATION, configuration);

@@ -41,7 +41,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         health: health.status.to_string(),
         quorum: view.quorum,
         can_lose: count(health.can_lose()),
-        voters_spare: Some(count(health.fault_tolerance.can_lose)),
+        voters_spare: count(health.fault_tolerance.can_lose),
         data: health.data.iter().map(data).collect(),
         last_backup: None,
         voters: count(view.voters.len()),

@@ -16,7 +16,7 @@ pub use tags::Tags;
 
 /// Separates the text, the URL and the tags in the encoded form (ASCII's unit separator).
 const SEPARATOR: char = '\u{1f}';
-/// The positions of the fields that follow the tags in the encoded form. Release 1.0.0 ignores them.
+/// The positions of the fields that follow the tags in the encoded form.
 const UNSPLIT_FIELD: usize = 7;
 const PLAY_ID_FIELD: usize = 8;
 const PLAYLIST_FIELD: usize = 9;
@@ -162,12 +162,6 @@ impl Title {
         fields.resize(fields.len().max(index + 1), "");
         fields[index] = value;
         Self(fields.join(&SEPARATOR.to_string()).trim_end_matches(SEPARATOR).into())
-    }
-
-    /// The same title with only its text and URL.
-    #[must_use]
-    pub fn without_tags(&self) -> Self {
-        self.with_tags(Tags::default())
     }
 
     /// Returns the encoded title: the text, the URL, the tags and the details of the play, separated by U+001F and without

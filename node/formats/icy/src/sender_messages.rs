@@ -31,7 +31,7 @@ pub const SWITCHING_PROTOCOLS: &[u8] =
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
-/// Details of a sender's request. Older senders omit these headers, and their input is treated as a file.
+/// Details of a sender's request. The request omits these headers if all values are the defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderOptions {
     /// Whether the input is live. If so, the node drops the audio for any period in which a fallback or another source
@@ -130,7 +130,7 @@ pub fn sender_of(head: &RequestHead) -> Option<(u64, u64)> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// Whether the node can read the tags of a title. Earlier releases would show them to listeners.
+    /// Set in the first report. Without it, the sender of 1.1.0 removes the tags from its titles.
     #[serde(skip_serializing_if = "is_default")]
     pub takes_tags: bool,
     /// The sequence number of the first chunk that the node does not have. The first report takes this number from the

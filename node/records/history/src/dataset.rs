@@ -39,13 +39,11 @@ impl Fetcher {
         let context = &self.database.context;
         let fetch = async { self.inventory(node.id, true).await.and(self.fetch(node.id, Scope::CurrentWriter).await) };
         let is_other = node.id != context.raft.node_id();
-        if node.role.is_none()
-            || (is_other && node.is_readable() && matches!(timeout(REMOVAL_WAIT, fetch).await, Ok(Ok(()))))
-        {
+        if is_other && node.is_readable() && matches!(timeout(REMOVAL_WAIT, fetch).await, Ok(Ok(()))) {
             return None;
         }
         let (view, now_ms) = (context.view.now(), context.now_ms().unsigned_abs());
-        let was_storing = matches!(node.role, Some(HistoryRole::Complete | HistoryRole::Standby)) && !node.needs_copy;
+        let was_storing = matches!(node.role, HistoryRole::Complete | HistoryRole::Standby) && !node.needs_copy;
         let copied_ms = now_ms.saturating_sub(node.unreachable_ms.unwrap_or(0) + COPY_DELAY_MS);
         let name = node_name(&view, node.id);
         let reason = format!("{name} was given up before its last records were copied");
@@ -74,7 +72,7 @@ impl Dataset for Fetcher {
             others.retain(|node| node.unreachable_ms.is_none() && !leaving.contains(&node.id));
             let (mut copies, mut is_filling, mut lacking) = (0, false, 0);
             for node in &others {
-                if matches!(node.role, Some(HistoryRole::Complete | HistoryRole::Filling | HistoryRole::Starting)) {
+                if matches!(node.role, HistoryRole::Complete | HistoryRole::Filling | HistoryRole::Starting) {
                     let there = self.lacking_on(node.id, &own).await.unwrap_or(total);
                     copies += usize::from(node.is_complete() && there == 0);
                     is_filling |= !node.is_complete();
@@ -106,8 +104,8 @@ impl Dataset for Fetcher {
         // has more likely never had one.
         let has_mounts = self.database.context.raft.with_catalog(|catalog| !catalog.mounts.is_empty());
         let may_have_all = |node: &&Peer| match node.role {
-            Some(HistoryRole::Complete | HistoryRole::LowSpace) => true,
-            role => role == Some(HistoryRole::Starting) && node.unreachable_ms.is_some() && has_mounts,
+            HistoryRole::Complete | HistoryRole::LowSpace => true,
+            role => role == HistoryRole::Starting && node.unreachable_ms.is_some() && has_mounts,
         };
         let Some(holder) = leaving.iter().find(may_have_all) else { return losses };
         while !split().1.iter().any(Peer::is_complete) {

@@ -31,8 +31,6 @@ pub(crate) struct Link {
     next: u64,
     last_report: Instant,
     has_reported: bool,
-    /// Whether the node's first report offered to read the tags of titles.
-    takes_tags: bool,
     /// When the node's reports last resumed after a stall.
     recovered: Option<Instant>,
     isolated_since: Option<Instant>,
@@ -61,7 +59,6 @@ impl Link {
             next: 0,
             last_report,
             has_reported: false,
-            takes_tags: false,
             recovered,
             isolated_since,
             ended,
@@ -71,7 +68,7 @@ impl Link {
     /// Resumes sending at the first item that is missing from the node's log.
     pub(crate) fn resume(&mut self, backlog: &mut Backlog, first_missing: Option<u64>) {
         let (resent, next) = backlog.resume(first_missing);
-        resent.iter().for_each(|piece| self.queue(piece));
+        resent.iter().for_each(|piece| piece.encode(&mut self.out));
         self.next = next;
     }
 
@@ -82,19 +79,10 @@ impl Link {
         // since sent to another node.
         while self.next < backlog.end() && self.out.len() < OUT_BYTES && !self.is_silent() {
             let Some(piece) = backlog.get(self.next) else { return false };
-            self.queue(&piece);
+            piece.encode(&mut self.out);
             self.next = piece.next;
         }
         true
-    }
-
-    fn queue(&mut self, piece: &NumberedItem) {
-        match &piece.item {
-            StreamItem::Title(title) if !self.takes_tags => {
-                NumberedItem { next: piece.next, item: StreamItem::Title(title.without_tags()) }.encode(&mut self.out);
-            }
-            _ => piece.encode(&mut self.out),
-        }
     }
 
     /// Queues the end marker.
@@ -133,7 +121,6 @@ impl Link {
                 if self.is_silent() && self.has_reported {
                     self.recovered = Some(Instant::now());
                 }
-                self.takes_tags |= report.takes_tags;
                 (self.last_report, self.has_reported) = (Instant::now(), true);
                 self.isolated_since = self.isolated_since.or(Some(self.last_report)).filter(|_| report.alone);
                 return Ok(report);

@@ -75,7 +75,7 @@ pub(super) async fn status(api: &Api, login: &Login) -> Result<ClusterStatus, Pr
         health: reply.health,
         quorum: reply.quorum,
         can_lose: reply.can_lose,
-        voters_spare: reply.voters_spare.unwrap_or(reply.can_lose),
+        voters_spare: reply.voters_spare,
         data: reply.data,
         last_backup: reply.last_backup,
         voters: reply.voters,

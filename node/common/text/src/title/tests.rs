@@ -41,7 +41,7 @@ fn tags_survive_encoding_and_stay_out_of_the_text_and_the_url() {
     let title = Title::decode(Title::new("A - B - C", "/u").with_tags(tags).encoded().as_bytes());
     assert_eq!((title.text(), title.url()), ("A - B - C", "/u"));
     assert_eq!(title.tags(), Tags { album: "D E", label: &"é".repeat(128), isrc: "USRC17607839", ..tags });
-    assert_eq!((title.without_tags().encoded(), title.without_url().encoded()), ("A - B - C\u{1f}/u", "A - B - C"));
+    assert_eq!(title.without_url().encoded(), "A - B - C");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn play_id_changes_nothing_that_listeners_see() {
     let played = Title::decode(plain.with_play_id(1).with_play_id(u64::MAX).encoded().as_bytes());
     assert_eq!((plain.play_id(), played.play_id()), (None, Some(u64::MAX)));
     assert_eq!((played.text(), played.url(), played.tags()), (plain.text(), plain.url(), plain.tags()));
-    assert_eq!((played.without_tags(), played.without_url()), (plain.clone(), plain.without_url()));
+    assert_eq!(played.without_url(), plain.without_url());
     assert!(Title::default().with_play_id(1).is_empty());
 }
 

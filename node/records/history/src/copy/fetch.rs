@@ -69,7 +69,7 @@ impl Fetcher {
     pub(crate) fn nodes(&self) -> Vec<Peer> {
         let context = &self.database.context;
         let own = self.database.state(|state| state.load(0));
-        let (id, role, version) = (context.raft.node_id(), Some(own.role), own.version);
+        let (id, role, version) = (context.raft.node_id(), own.role, own.version);
         let own = Peer { id, role, version, needs_copy: false, unreachable_ms: None };
         [own].into_iter().chain(replicas::peers(&context.view.now(), context.raft.now_ms())).collect()
     }

@@ -123,7 +123,7 @@ pub(crate) fn update_role(database: &Database) {
             if is_filled { HistoryRole::Complete } else { HistoryRole::Filling }
         };
         if duty == HistoryRole::Complete && std::mem::take(&mut state.is_refilling) {
-            let is_replica = |peer: &Peer| matches!(peer.role, Some(HistoryRole::Complete | HistoryRole::Filling));
+            let is_replica = |peer: &Peer| matches!(peer.role, HistoryRole::Complete | HistoryRole::Filling);
             state.has_lost_database = !peers.iter().any(is_replica);
         }
         if duty != std::mem::replace(&mut state.duty, duty) {

@@ -26,8 +26,7 @@ pub(super) struct Restore<'a> {
 impl<'a> Restore<'a> {
     pub(super) async fn begin(fetcher: &'a Fetcher) -> Self {
         let deadline = Instant::now() + ROLE_TIMEOUT;
-        while fetcher.nodes().first().is_some_and(|own| own.role == Some(HistoryRole::Starting))
-            && Instant::now() < deadline
+        while fetcher.nodes().first().is_some_and(|own| own.role == HistoryRole::Starting) && Instant::now() < deadline
         {
             sleep(POLL_INTERVAL).await;
         }

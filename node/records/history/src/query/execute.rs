@@ -73,13 +73,10 @@ fn check_mount(context: &Context, reader: &Reader, query: &Query) -> db::Result<
 
 /// Fetches the newest records of one node. Returns the reason if they are missing.
 async fn refresh_from(fetcher: &Fetcher, peer: &Peer) -> Option<Absence> {
-    if peer.role.is_none() {
-        return Some(Absence::EarlierRelease);
-    }
     if peer.unreachable_ms.is_some() {
         return Some(Absence::Unreachable);
     }
-    if peer.role == Some(HistoryRole::Failed) {
+    if peer.role == HistoryRole::Failed {
         return Some(Absence::NotStoring);
     }
     let limit = fetcher.database.context.peers.consensus_timeout(REFRESH_TIMEOUT);

@@ -52,7 +52,7 @@ async fn await_first_reports(context: &Context) {
     loop {
         let uptime_ms = context.raft.now_ms();
         let peers = replicas::peers(&context.view.now(), uptime_ms);
-        if uptime_ms >= FIRST_REPORTS_MS || peers.iter().all(|peer| peer.role != Some(HistoryRole::Starting)) {
+        if uptime_ms >= FIRST_REPORTS_MS || peers.iter().all(|peer| peer.role != HistoryRole::Starting) {
             return;
         }
         sleep(REPORTS_POLL_INTERVAL).await;

@@ -11,8 +11,6 @@ pub(crate) enum Absence {
     NotFetched,
     /// The node cannot store its records.
     NotStoring,
-    /// The node runs a release without history.
-    EarlierRelease,
 }
 
 /// A node whose newest records are not in the copy.
@@ -63,7 +61,6 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
             Absence::Unreachable => "the server is unreachable",
             Absence::NotFetched => "they could not be fetched in time",
             Absence::NotStoring => "the server cannot store them, and the status gives the reason",
-            Absence::EarlierRelease => "the server runs a release without history",
         };
         let known_until_ms = known_until_ms.filter(|known| *known < until_ms);
         let since = known_until_ms.map_or_else(String::new, |known| format!(" since {}", time(known, zone)));
@@ -133,13 +130,13 @@ mod tests {
     }
 
     #[test]
-    fn partial_copy_and_earlier_release_are_always_reported() {
-        let node = MissingNode { name: "b".into(), absence: Absence::EarlierRelease, known_until_ms: None };
+    fn partial_copy_and_unfetched_records_are_always_reported() {
+        let node = MissingNode { name: "b".into(), absence: Absence::NotFetched, known_until_ms: None };
         assert_eq!(
             of_copy(&copy(HistoryRole::Filling, vec![node]), 1, &TimeZone::UTC),
             [
                 "the copy of the history on a is still being filled",
-                "the records of b are missing, because the server runs a release without history"
+                "the records of b are missing, because they could not be fetched in time"
             ]
         );
     }

@@ -18,8 +18,8 @@ const STAND_INS: usize = 2;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Peer {
     pub(crate) id: NodeId,
-    /// The last reported role, or `None` for a release without history. A node that has not reported is `Starting`.
-    pub(crate) role: Option<HistoryRole>,
+    /// The last reported role. A node that has not reported is `Starting`.
+    pub(crate) role: HistoryRole,
     /// The version of the node's inventory, or 0 if it has no database.
     pub(crate) version: u64,
     pub(crate) needs_copy: bool,
@@ -35,7 +35,7 @@ impl Peer {
 
     /// Whether the node is reachable and has a complete copy.
     pub(crate) fn is_complete(&self) -> bool {
-        self.unreachable_ms.is_none() && self.role == Some(HistoryRole::Complete)
+        self.unreachable_ms.is_none() && self.role == HistoryRole::Complete
     }
 }
 
@@ -44,12 +44,12 @@ pub(crate) fn peers(view: &ClusterView, uptime_ms: u64) -> Vec<Peer> {
     let started = view.catalog.members.values().filter(|member| member.id != view.me && !member.client_urls.is_empty());
     let peer = |id: NodeId| {
         let report = view.loads.get(&id);
-        let history = report.map_or(Some(Default::default()), |report| report.load.history);
+        let history = report.and_then(|report| report.load.history).unwrap_or_default();
         Peer {
             id,
-            role: history.map(|history| history.role),
-            version: history.map_or(0, |history| history.version),
-            needs_copy: history.is_some_and(|history| history.needs_copy),
+            role: history.role,
+            version: history.version,
+            needs_copy: history.needs_copy,
             unreachable_ms: (!is_alive(view, id)).then(|| report.map_or(uptime_ms, |report| report.age_ms)),
         }
     };
@@ -66,9 +66,9 @@ pub(crate) fn should_be_replica(me: NodeId, role: HistoryRole, peers: &[Peer]) -
         _ if peer.unreachable_ms.is_some_and(|ms| ms >= REPLACE_AFTER_MS) => false,
         _ => match peer.role {
             // A starting node may turn out to be a replica.
-            Some(HistoryRole::Complete | HistoryRole::Filling | HistoryRole::Starting) => true,
-            Some(HistoryRole::Standby) => peer.id < me && peer.unreachable_ms.is_none(),
-            Some(HistoryRole::LowSpace | HistoryRole::Failed) | None => false,
+            HistoryRole::Complete | HistoryRole::Filling | HistoryRole::Starting => true,
+            HistoryRole::Standby => peer.id < me && peer.unreachable_ms.is_none(),
+            HistoryRole::LowSpace | HistoryRole::Failed => false,
         },
     };
     peers.iter().filter(goes_first).count() < REPLICAS
@@ -77,13 +77,12 @@ pub(crate) fn should_be_replica(me: NodeId, role: HistoryRole, peers: &[Peer]) -
 /// Whether a replica that is filling has become complete. `was_complete` is true if the same database was complete
 /// before a restart.
 pub(crate) fn is_filled(peers: &[Peer], was_complete: bool, has_fetched: impl Fn(NodeId) -> bool) -> bool {
-    let with_history = || peers.iter().filter(|peer| peer.role.is_some());
-    let is_opening = |peer: &Peer| peer.role == Some(HistoryRole::Starting);
+    let is_opening = |peer: &Peer| peer.role == HistoryRole::Starting;
     // Without a complete copy to start from, an absent node may hold records of any node and any time.
     let has_source = was_complete
-        || with_history().any(Peer::is_complete)
-        || with_history().all(|peer| peer.unreachable_ms.is_none() && !is_opening(peer));
-    has_source && with_history().filter(|peer| peer.is_readable()).all(|peer| has_fetched(peer.id))
+        || peers.iter().any(Peer::is_complete)
+        || peers.iter().all(|peer| peer.unreachable_ms.is_none() && !is_opening(peer));
+    has_source && peers.iter().filter(|peer| peer.is_readable()).all(|peer| has_fetched(peer.id))
 }
 
 /// Whether a new replica may fetch old records from nodes that have no complete copy. It fetches from a complete copy
@@ -97,7 +96,7 @@ pub(crate) fn has_basis(peers: &[Peer], has_fetched: impl Fn(NodeId) -> bool) ->
 /// that follow `needy` in the ring of node ids.
 pub(crate) fn is_stand_in(me: NodeId, needy: NodeId, peers: &[Peer]) -> bool {
     let distance = |id: NodeId| id.wrapping_sub(needy);
-    let is_working = |peer: &Peer| peer.is_readable() && peer.role != Some(HistoryRole::Failed);
+    let is_working = |peer: &Peer| peer.is_readable() && peer.role != HistoryRole::Failed;
     let closer = |peer: &&Peer| peer.id != needy && is_working(peer) && distance(peer.id) < distance(me);
     peers.iter().filter(closer).count() < STAND_INS
 }
@@ -113,7 +112,7 @@ pub(crate) fn query_order(me: NodeId, role: HistoryRole, peers: &[Peer]) -> Vec<
         HistoryRole::Starting | HistoryRole::Failed => 4,
     };
     let readable = peers.iter().filter(|peer| peer.is_readable());
-    let others = readable.filter_map(|peer| Some((rank(peer.role?), true, peer.id)));
+    let others = readable.map(|peer| (rank(peer.role), true, peer.id));
     let mut nodes: Vec<_> = others.collect();
     nodes.sort_unstable();
     nodes.truncate(REPLICAS);
@@ -139,15 +138,11 @@ mod tests {
     use super::*;
 
     fn up(id: NodeId, role: HistoryRole) -> Peer {
-        Peer { id, role: Some(role), version: 1, needs_copy: false, unreachable_ms: None }
+        Peer { id, role, version: 1, needs_copy: false, unreachable_ms: None }
     }
 
     fn down(id: NodeId, role: HistoryRole, ms: u64) -> Peer {
         Peer { unreachable_ms: Some(ms), ..up(id, role) }
-    }
-
-    fn old(id: NodeId) -> Peer {
-        Peer { role: None, version: 0, ..up(id, Standby) }
     }
 
     /// Lets all nodes decide at the same time until no role changes. Filling takes one round.
@@ -155,13 +150,13 @@ mod tests {
         for _ in 0..6 {
             let before = nodes.clone();
             for node in nodes.iter_mut().filter(|node| node.unreachable_ms.is_none()) {
-                let Some(role @ (Standby | Filling | Complete)) = node.role else { continue };
+                let role @ (Standby | Filling | Complete) = node.role else { continue };
                 let others: Vec<_> = before.iter().copied().filter(|other| other.id != node.id).collect();
-                node.role = Some(match (should_be_replica(node.id, role, &others), role) {
+                node.role = match (should_be_replica(node.id, role, &others), role) {
                     (false, _) => Standby,
                     (true, Standby) => Filling,
                     (true, _) => Complete,
-                });
+                };
             }
         }
         nodes.iter().filter(|node| node.is_complete()).map(|node| node.id).collect()
@@ -194,8 +189,7 @@ mod tests {
         let with = |third: Peer| settle(vec![up(1, Complete), up(2, Complete), third, up(4, Standby), up(5, Standby)]);
         assert_eq!(with(down(3, Complete, REPLACE_AFTER_MS - 1)), [1, 2]);
         assert_eq!(with(up(3, Starting)), [1, 2]);
-        for third in [down(3, Complete, REPLACE_AFTER_MS), up(3, LowSpace), up(3, Failed), old(3), down(3, Standby, 1)]
-        {
+        for third in [down(3, Complete, REPLACE_AFTER_MS), up(3, LowSpace), up(3, Failed), down(3, Standby, 1)] {
             assert_eq!(with(third), [1, 2, 4], "{third:?}");
         }
     }
@@ -210,7 +204,7 @@ mod tests {
     fn new_copy_is_complete_only_with_a_complete_source_or_all_nodes() {
         let absent = down(3, Complete, 1);
         assert!(is_filled(&[], false, |_| false));
-        assert!(is_filled(&[up(2, Filling), old(4)], false, |id| id == 2));
+        assert!(is_filled(&[up(2, Filling)], false, |id| id == 2));
         assert!(is_filled(&[up(2, Complete), absent], false, |id| id == 2));
         assert!(!is_filled(&[up(2, Complete), up(4, Standby)], true, |id| id == 2));
         assert!(!is_filled(&[up(2, Standby), absent], false, |_| true));
@@ -237,7 +231,7 @@ mod tests {
 
     #[test]
     fn queries_prefer_complete_copies_and_then_this_node() {
-        let peers = [up(1, Filling), down(2, Complete, 1), up(3, Complete), old(4), up(6, Standby)];
+        let peers = [up(1, Filling), down(2, Complete, 1), up(3, Complete), up(6, Standby)];
         assert_eq!(query_order(5, Standby, &peers), [3, 1, 5, 6]);
         assert_eq!(query_order(5, Complete, &peers), [5, 3, 1, 6]);
         assert!(!is_exporter(5, Complete, &peers) && is_exporter(5, Complete, &peers[..2]));

@@ -6,7 +6,7 @@ use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
 use autoradio_placement::{
     deadline::{FRAME_INTERVAL_MAX, STORE_TIMEOUT},
-    failover::takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
+    failover::takeover::{HolderResponse, SOURCE_STALLED_MS, is_same_sender, may_return},
     nodes::eligibility::eligibility,
 };
 use autoradio_runtime::connection_limits::ConnectionPermit;
@@ -233,16 +233,6 @@ impl Ingest {
             let may_return = || may_return(&ctx.view.now(), live.name(), Some(present), origin);
             if let Some(deferral) = rules::deferral(&present.origin, origin, options, may_return) {
                 return Ok(Start::Deferred(deferral));
-            }
-            // Reject a sender's redundant connection. Earlier versions of `radioctl send` keep reconnecting while their
-            // node reports no majority, even if the existing connection works.
-            let is_working = live.slot().source().is_some_and(|source| source.idle < FRAME_INTERVAL_MAX);
-            if is_working
-                && has_moved(&present.origin, origin)
-                && options == SenderOptions::default()
-                && !ctx.raft.has_majority()
-            {
-                return Err(IngestError::AlreadyOnAir);
             }
         }
         match seize(self.claims(), live, (origin, control), Urgency::Normal).await {

@@ -48,9 +48,6 @@ pub enum IngestError {
     /// The cluster is configured to accept sources only with a majority, and this node cannot reach one.
     #[error("this node cannot reach a majority, and the cluster setting sources-need-majority is on; try another node")]
     ClusterNeedsMajority,
-    /// The sender already has a working connection to this node.
-    #[error("this sender is already connected to this node and on air")]
-    AlreadyOnAir,
     /// This node cannot tell when the DJ's slots are.
     #[error(transparent)]
     UnknownTimeZone(#[from] UnknownTimeZone),

@@ -4,7 +4,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_media::{MountLog, Position};
+use autoradio_media::MountLog;
 use autoradio_placement::{deadline::REVIEW_INTERVAL, replication::lag};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
@@ -97,16 +97,12 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
     let (mut feed, mut older) = (Feed::subscribe(ctx, client, node, request).await?, MountLog::default());
     while let Some(batch) = feed.next(ctx).await? {
-        if append(&mut older, batch, oldest).map_err(|error| Status::aborted(error.to_string()))? {
-            break;
-        }
+        append(&mut older, batch).map_err(|error| Status::aborted(error.to_string()))?;
     }
     Ok(older)
 }
 
-/// Appends the batch's frames that come before `end`. Returns whether the batch extended beyond `end`, which happens
-/// with batches from earlier releases.
-fn append(log: &mut MountLog, mut batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
+fn append(log: &mut MountLog, mut batch: FrameBatch) -> Result<(), autoradio_media::LogError> {
     let mut start = take_epoch(&mut batch);
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
     batch.header.and_then(from_wire).into_iter().for_each(|header| log.set_header(header));
@@ -114,14 +110,11 @@ fn append(log: &mut MountLog, mut batch: FrameBatch, end: Position) -> Result<bo
     batch.progress.into_iter().filter_map(progress_from_wire).for_each(|mark| log.mark_progress(mark));
     for frame in batch.frames.into_iter().filter_map(from_wire) {
         let position = frame.position;
-        if position >= end {
-            return Ok(true);
-        }
         if let Some(start) = start.take() {
             log.begin_epoch(start)?;
         }
         log.append_after_gap(frame)?;
         marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
     }
-    Ok(false)
+    Ok(())
 }

@@ -34,7 +34,6 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
         | IngestError::Drained
         | IngestError::SenderNeedsMajority
         | IngestError::ClusterNeedsMajority
-        | IngestError::AlreadyOnAir
         | IngestError::UnknownTimeZone(_)
         | IngestError::ClaimNotRecorded(_) => RefusalReason::Busy(error.to_string()),
     }
