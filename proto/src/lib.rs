@@ -23,14 +23,14 @@ pub mod admin {
     pub type AlertSettings = AddAlertRequest;
 
     impl DjInfo {
-        /// A request for a new DJ, which nodes of every release understand.
+        /// Fills the flat fields too, because the console and clients of the HTTP API read them.
         pub fn new(name: String, settings: DjSettings) -> Self {
             let DjSettings { slots, priority, from_ms, until_ms, .. } = settings.clone();
             let (priority, settings) = (priority.unwrap_or(0), Some(settings));
             Self { name, priority, from_ms, until_ms, slots, settings, ..Self::default() }
         }
 
-        /// The settings, also from a message of an earlier release.
+        /// The settings, or the flat fields if a request has only those.
         pub fn to_settings(&self) -> DjSettings {
             let Self { slots, priority, from_ms, until_ms, settings, .. } = self.clone();
             settings.unwrap_or(DjSettings {

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
     use crate::types::{Entry, Membership, Payload, Peer, log_id};
 
-    /// `released` is what openraft 0.9, and thus version 1.0.0, writes for the same message.
+    /// `released` is what version 1.1.0 writes for the same message.
     #[track_caller]
     fn assert_layout<T: Serialize + DeserializeOwned>(message: &T, released: &[u8]) {
         assert_eq!(encode(message).unwrap(), released);

@@ -216,8 +216,9 @@ pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliErro
     }
 }
 
-/// Fails if the node did not store one of the settings. A node of an earlier release ignores unknown settings. Without
-/// this check, the command could report success although an access restriction was not applied.
+/// Fails if the node did not store one of the settings. A node that is older than radioctl ignores unknown
+/// settings. Without this check, the command could report success although an access restriction was not
+/// applied.
 pub(crate) fn check_supported<M: autoradio_settings::Settings>(
     what: &str,
     kind: &str,

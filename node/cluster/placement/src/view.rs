@@ -139,7 +139,7 @@ pub struct Load {
     pub commit: String,
     /// How long the process has run, in seconds.
     pub uptime_s: u64,
-    /// When the node started, in milliseconds since 1970. Earlier releases do not report it.
+    /// When the node started, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_ms: Option<u64>,
     /// The number of connected listeners.
@@ -147,8 +147,7 @@ pub struct Load {
     /// The bytes per second sent in the last few seconds: the network device's rate or the rate to listeners, whichever
     /// is higher.
     pub sent_bytes_per_s: u64,
-    /// The bandwidth that the node's listeners and replication need (see [`crate::nodes::bandwidth`]). Earlier releases do not
-    /// report it.
+    /// The bandwidth that the node's listeners and replication need (see [`crate::nodes::bandwidth`]).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_bytes_per_s: Option<u64>,
     /// Whether the node's `--bwlimit` is an estimate.
@@ -158,11 +157,11 @@ pub struct Load {
     pub applied_index: u64,
     /// The state of the local Icecast: `off`, `running`, or the reason why it is not running.
     pub icecast: String,
-    /// The state of the DNS server: `serving`, `idle`, `off`, or an error. Earlier releases leave it empty.
+    /// The state of the DNS server: `serving`, `idle`, `off`, or an error.
     pub dns: String,
     /// The state of the node's HTTPS server.
     pub https: HttpsLoad,
-    /// The state of the node's listener history. Earlier releases have no history.
+    /// The state of the node's listener history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<HistoryLoad>,
     /// For each kind of file that the node knows of, such as `recordings`, the copies of its own files.
@@ -172,15 +171,15 @@ pub struct Load {
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.
     pub disk_full: bool,
-    /// The space on the node's disk. Earlier releases do not report it.
+    /// The space on the node's disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskLoad>,
     /// A message that describes a problem with the node itself (such as a resource limit or an outdated version) and
     /// how to fix it. Empty if there is no problem.
     pub complaint: String,
-    /// The node's clock at the time of the report, in milliseconds since 1970. Earlier releases report 0.
+    /// The node's clock at the time of the report, in milliseconds since 1970.
     pub clock_ms: u64,
-    /// The node's cluster time at the time of the report. Earlier releases do not report it.
+    /// The node's cluster time at the time of the report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_time: Option<crate::nodes::running_time::RunningTime>,
     /// The peers whose peer port the node cannot reach.
@@ -246,7 +245,7 @@ pub struct Load {
     /// The size of the audio that only the bin keeps. This field is not sent to other nodes.
     #[serde(skip)]
     pub bin_bytes: u64,
-    /// The node's copy of the record of deliveries. Earlier releases have none.
+    /// The node's copy of the record of deliveries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Arc<Ledger>>,
     /// The ids of the alerts for which the node has a message in flight.
@@ -285,8 +284,7 @@ pub struct MountLoad {
     pub bitrate_bits_per_s: u64,
     /// The detected format, such as `mp3 44100 Hz stereo` or `ogg vorbis`.
     pub codec: StreamDescription,
-    /// The detected MIME type, which may differ from the one that the source announced. Earlier releases leave it
-    /// empty.
+    /// The detected MIME type, which may differ from the one that the source announced.
     pub content_type: String,
     /// The current title, without its URL.
     pub title: Title,
@@ -295,21 +293,20 @@ pub struct MountLoad {
     pub file: String,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
-    /// The DJs among the waiting sources. Earlier releases never report them.
+    /// The DJs among the waiting sources.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting_djs: BTreeSet<String>,
     /// If all waiting sources are early for their slots, the cluster time at which the first slot starts; otherwise 0.
-    /// Earlier releases never report it.
     #[serde(skip_serializing_if = "is_zero")]
     pub waits_until_ms: u64,
     /// Whether the node no longer needs the log, and is about to stop copying it. Other nodes do not choose such a node
     /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
-    /// Whether the node has served HLS of the mount within the last minute. Earlier releases never report it.
+    /// Whether the node has served HLS of the mount within the last minute.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_hls_players: bool,
-    /// The current song. Only the origin of a publicly listed mount reports it, and earlier releases never do.
+    /// The current song. Only the origin of a publicly listed mount reports it.
     #[serde(skip_serializing_if = "Song::is_none")]
     pub song: Song,
 }

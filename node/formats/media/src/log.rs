@@ -130,7 +130,7 @@ impl MountLog {
             return Err(LogError::StaleEpoch { epoch: start.epoch, newest: newest.epoch });
         }
         match self.epoch_mut(start.epoch) {
-            // An earlier release reports a fallback only once the fallback's audio has begun.
+            // An epoch without an origin, which 1.1.0 can have inherited, may be marked as a fallback's only later.
             Some(known) if known.start.source.node.is_none() => known.start.source = start.source,
             Some(_) => {}
             None => {

@@ -35,7 +35,7 @@ pub enum DataError {
         /// The error that the call returned.
         reason: String,
     },
-    /// Another node does not know a call.
+    /// Another node does not know a kind of files that a later release has added.
     #[error("node {0} failed: it runs an earlier version; upgrade it")]
     EarlierRelease(String),
     /// A request to the archive or to a backup's store failed.

@@ -111,7 +111,7 @@ impl<K: Kind> Files<K> {
         join_all(polls).await;
     }
 
-    /// A node that does not respond, such as a node of an earlier release, counts as unable to store files.
+    /// A node that does not respond counts as unable to store files.
     async fn poll(&self, node: NodeId) {
         let mut state = self.peer_states.with(|states| states.get(&node).cloned()).unwrap_or_default();
         match self.call(node, "", What::Summary(state.stamp)).await {

@@ -30,7 +30,7 @@ pub enum SendError {
     /// Another source holds the mount.
     #[error("another source is sending to the mount; disconnect it with radioctl source kick")]
     InUse,
-    /// The node's version predates lossless sending.
+    /// The node does not know this version of the sender protocol.
     #[error("{0} is too old for radioctl send; upgrade autoradio-node there, or connect the encoder to it directly")]
     TooOld(String),
     /// The node ended the stream and gave a reason.

@@ -1,7 +1,7 @@
 //! Multiplexes latency-sensitive RPCs to another node over one long-lived stream.
 //!
 //! A unary RPC costs each side one or two tasks and three frames in each direction. Unary RPCs remain the fallback
-//! while the stream is opening or broken, or if the peer runs an earlier version.
+//! while the stream is opening or broken.
 
 use std::{
     collections::HashMap,

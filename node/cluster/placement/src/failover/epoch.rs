@@ -58,7 +58,7 @@ pub fn later(epoch: u64, seconds: u64) -> u64 {
 }
 
 /// The highest epoch of a mount in the store or in any node's report. It is never below the store's revision, because
-/// earlier versions use revisions as epochs.
+/// a log rejects epochs below the revision that created its mount.
 #[must_use]
 pub fn highest(view: &ClusterView, mount: &MountName) -> u64 {
     let catalog = &view.catalog;

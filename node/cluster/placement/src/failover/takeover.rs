@@ -45,7 +45,7 @@ pub enum HolderResponse {
         source_idle_ms: u64,
         /// The epoch of the holder's claim.
         epoch: u64,
-        /// The source's priority. `None` without a source, and from an earlier release.
+        /// The source's priority. `None` without a source.
         priority: Option<i32>,
     },
     /// The holder did not respond in time, or could not be reached.

@@ -115,7 +115,7 @@ mod tests {
         it.load(3).clock_ms = NOW - 3 * 3_600_000;
         assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the other servers"));
         it.load(3).clock_ms = 0;
-        assert_eq!(all(&it), [None, None, None], "an older release does not report its clock");
+        assert_eq!(all(&it), [None, None, None], "a report without a clock is ignored");
         it.load(1).cluster_time = Some(RunningTime { now_ms: NOW - 3 * 3_600_000, ..RunningTime::default() });
         assert_eq!(all(&it)[0].as_deref(), Some("3 h ahead of the cluster time"));
     }

@@ -88,7 +88,7 @@ pub fn timeout_ms(base_ms: u64, round_trip: Duration, round_trips: u32) -> u64 {
     millis(timeout(Duration::from_millis(base_ms), round_trip, round_trips))
 }
 
-/// The link as `from` last reported it. `None` before the first measurement, and for a node of an earlier release.
+/// The link as `from` last reported it. `None` before the first measurement.
 #[must_use]
 pub fn reported(view: &ClusterView, from: NodeId, to: NodeId) -> Option<Link> {
     view.loads.get(&from)?.load.links.get(&to).copied()

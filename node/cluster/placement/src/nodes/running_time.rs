@@ -36,7 +36,7 @@ impl RunningTime {
         (self.confirmations, self.age_ms)
     }
 
-    /// The current time of a node; `None` if the node is unreachable or runs an earlier release.
+    /// The current time of a node; `None` if the node is unreachable.
     #[must_use]
     pub fn of(view: &ClusterView, node: NodeId) -> Option<Self> {
         let report = alive_report(view, node)?;

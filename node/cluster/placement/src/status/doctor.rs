@@ -41,7 +41,7 @@ pub struct Diagnostics {
     pub disk_needed_bytes: u64,
     /// Icecast's version string, or the error from querying it; `None` if the node has no Icecast.
     pub icecast: Option<Result<String, String>>,
-    /// The kernel's features that the node lacks for confining ffmpeg; `None` if the node is of an earlier release.
+    /// The kernel's features that the node lacks for confining ffmpeg; `None` if the check failed.
     pub missing_confinement: Option<Vec<String>>,
     /// The certificates that the node presents or trusts.
     pub certificates: Vec<Certificate>,

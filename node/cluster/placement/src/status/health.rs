@@ -261,7 +261,7 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
     let domain = view.settings.domain()?;
     let host = || view.catalog.members.get(&id).and_then(|member| node_host(member, domain));
     match state {
-        // An idle node has just learned the domain and is about to serve it. Earlier releases report no state.
+        // An idle node has just learned the domain and is about to serve it.
         "" | DNS_SERVING | DNS_IDLE => None,
         // DNS may be off on a node that is not a name server.
         DNS_OFF if host().is_none_or(|host| !crate::nodes::host::nameservers(view).contains(&host)) => None,

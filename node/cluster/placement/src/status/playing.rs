@@ -148,8 +148,8 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     }
 }
 
-/// Whether a fallback or playout started because the source was silent. Earlier versions give no reason, and a fallback
-/// that has moved to another node keeps only the reason.
+/// Whether a fallback or playout started because the source was silent. A fallback that has moved to another node
+/// keeps only the reason.
 fn covers_silence(origin: &Origin) -> bool {
     origin.covers_dead_air() || origin.reason == SILENT
 }

@@ -24,8 +24,8 @@ pub struct SegmentMark {
     pub discontinuity: u64,
     /// The title at the start of the segment. Empty if there is none.
     pub title: Title,
-    /// The origin's wall-clock time at the start of the segment, as Unix time. `None` if the mark was set or forwarded
-    /// by an earlier version.
+    /// The origin's wall-clock time at the start of the segment, as Unix time. `None` in a mark that 1.1.0 inherited
+    /// without it.
     #[serde(default)]
     pub wall_clock_ms: Option<u64>,
     /// The video decoder's parameters, if the segment does not start with a key frame that has them. Otherwise empty.

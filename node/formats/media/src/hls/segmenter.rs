@@ -76,8 +76,8 @@ impl Segmenter {
         let Some(mark) = log.open_mark() else { return segmenter };
         // A change of the length ends the timeline too. Its numbers still rise, because players stop if they fall.
         let has_ended = was_off_air || mark.length != length;
-        // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
-        // such a timeline would need months to catch up.
+        // Do not continue a timeline that lags behind its segment numbers. 1.1.0 can hand over one that it
+        // inherited with shorter segments, and it would need months to catch up.
         let is_continuous = !has_ended && mark.start_flicks / length.flicks() >= mark.number;
         let audio = log.packets_between(mark, None).filter(|_| is_continuous);
         let audio = audio.map(|(track, packets)| (track.duration_flicks(&packets), SegmentTracks::Audio(track)));

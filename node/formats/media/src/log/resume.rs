@@ -17,7 +17,7 @@ pub struct CopyEnd {
     pub leads_us: (i64, i64),
     /// The sender's progress at `position`, if that frame came from `radioctl send`.
     pub progress: Option<Progress>,
-    /// See [`MountLog::page_id`]. `None` without `progress`, and from an earlier release.
+    /// See [`MountLog::page_id`]. `None` without `progress`.
     pub page_id: Option<u64>,
 }
 

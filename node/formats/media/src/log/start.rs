@@ -43,7 +43,7 @@ pub enum EpochKind {
     Silence,
     /// The mount's playlists.
     Playout,
-    /// The epoch was written or passed on by an earlier release, or has a kind of a later release.
+    /// 1.1.0 inherited the epoch without a kind, or it has a kind of a later release.
     #[default]
     #[serde(other)]
     Unknown,
@@ -55,7 +55,7 @@ pub enum EpochKind {
 pub struct EpochSource {
     /// The kind of source.
     pub kind: EpochKind,
-    /// The origin. `None` if an earlier release wrote or passed on the epoch, which tells at most that it is a fallback's.
+    /// The origin. `None` in an epoch that 1.1.0 inherited without it, which tells at most that it is a fallback's.
     pub node: Option<u64>,
     /// The source's priority.
     pub priority: i32,
@@ -95,7 +95,7 @@ impl EpochStart {
 }
 
 impl EpochSource {
-    /// The source of an epoch of an earlier release.
+    /// The source of an epoch that 1.1.0 inherited without details, and has handed over or passed on.
     #[must_use]
     pub fn undescribed(is_fallback: bool) -> Self {
         Self { kind: if is_fallback { EpochKind::Fallback } else { EpochKind::Unknown }, ..Self::default() }

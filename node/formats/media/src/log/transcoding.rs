@@ -29,8 +29,8 @@ impl InputPoint {
 }
 
 impl MountLog {
-    /// The point of the mount `input` at which this log ends. `None` if it ends with other audio, or with that of an
-    /// earlier release.
+    /// The point of the mount `input` at which this log ends. `None` if it ends with other audio, or has no progress
+    /// mark.
     #[must_use]
     pub fn transcoded_until(&self, input: &str) -> Option<InputPoint> {
         let source = &self.newest_epoch()?.source;
@@ -81,7 +81,7 @@ mod tests {
         let (mut input, mut copy) = (MountLog::default(), MountLog::default());
         extend(&mut input, 3, EpochSource::default(), 5);
         extend(&mut copy, 8, transcoder(), 2);
-        assert_eq!(copy.transcoded_until("/live"), None, "an earlier release writes no marks");
+        assert_eq!(copy.transcoded_until("/live"), None, "the log has no mark yet");
         copy.mark_progress(input.point_before(at(3, 4), 1_300_000).unwrap().mark(at(8, 1)));
         extend(&mut input, 4, EpochSource::default(), 2);
         assert_eq!(input.audio_us_after_point(copy.transcoded_until("/live").unwrap()), 3_300_000);

@@ -89,7 +89,7 @@ fn video_run<'a>(
     }
     let mut fields = Run::FLAGS_AND_OFFSET;
     if pictures.len() == 1 {
-        // Earlier releases write the flags of a single picture before its row.
+        // Recordings store the checksums of segments that have the flags of a single picture before its row.
         rows[..3].rotate_right(1);
         fields = Run::FIRST_FLAGS_AND_OFFSET;
     }

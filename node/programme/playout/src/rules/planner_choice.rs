@@ -16,7 +16,7 @@ pub(crate) enum EncoderState {
 }
 
 impl EncoderState {
-    /// Earlier releases send only `can_encode`.
+    /// `number` is the reason why `can_encode` is false.
     pub(crate) fn from_wire(can_encode: bool, number: u32) -> Self {
         match number {
             _ if can_encode => Self::Ready,

@@ -101,7 +101,7 @@ pub(crate) struct Entry {
     /// The silences that are left out after that, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
-    /// The overlap with the entry before. Release 1.0.0 fades in during it, whatever `starts_at_full_level` is.
+    /// The overlap with the entry before.
     pub fade_in: u64,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub starts_at_full_level: bool,

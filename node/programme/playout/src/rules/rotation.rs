@@ -140,7 +140,7 @@ impl Rotation {
             self.granted.extend(waiting);
         }
         self.recent.retain(|(id, _, at_ms)| *id != pick.id && self.clock_ms - at_ms < u64::from(lists.memory_ms));
-        // Release 1.0.0 compares artists by this hash.
+        // The stored state has this field. Only its difference from 0 is read, to tell songs from inserts.
         let artist = if pick.is_insert { 0 } else { hash(&pick.track.tags.artist.to_lowercase()).max(1) };
         self.recent.insert(0, (pick.id, artist, self.clock_ms));
         self.recent.truncate(RECENT_MAX);

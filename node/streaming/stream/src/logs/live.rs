@@ -74,8 +74,8 @@ pub struct LiveMount {
 impl LiveMount {
     pub(super) fn new(name: MountName, created: u64, clock: AwakeClock) -> Self {
         let mut log = MountLog::new(LogLimits::default());
-        // Reject frames of a deleted mount with the same name, which a node of an earlier version may still send. Such
-        // nodes use store revisions as epochs, so those frames have epochs below `created`.
+        // Reject frames of a deleted mount with the same name, if their epoch is a store revision. 1.1.0 can hand
+        // over such an epoch that it inherited.
         log.fence(created);
         let log = Arc::new(RwLock::new(log));
         Self {

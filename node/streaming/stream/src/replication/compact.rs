@@ -53,7 +53,7 @@ impl Compact {
         batch
     }
 
-    /// Restores the plain form. A plain batch, such as one from an earlier release, is returned unchanged.
+    /// Restores the plain form. A batch that was not packed is returned unchanged.
     pub(super) fn unpack(&mut self, mut batch: FrameBatch) -> Result<FrameBatch, Status> {
         let Some(mut run) = batch.run.take() else { return Ok(batch) };
         if run.epoch == 0 {

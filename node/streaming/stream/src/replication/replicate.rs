@@ -204,7 +204,7 @@ impl Feed {
         {
             live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
         }
-        // An earlier release sends no title with a merge epoch.
+        // A merge epoch that 1.1.0 inherited and handed over has no origin, and may come without a title.
         let replaces_title = is_break && (self.title.is_some() || start.source.node.is_some());
         let content_type = start.content_type.clone();
         live.begin_epoch(start)?;
@@ -236,8 +236,8 @@ impl Feed {
 }
 
 /// Ends a subscription whose frames need other headers than the log has. In Ogg, the next subscription can wait for a
-/// new chain, unless a merge epoch has begun without one or an earlier release is the origin. Otherwise the log starts
-/// again.
+/// new chain, unless a merge epoch has begun without one or the epoch has no origin, like one that 1.1.0 inherited.
+/// Otherwise the log starts again.
 fn reject_headers(ctx: &Context, live: &Arc<LiveMount>, start: &EpochStart) -> Status {
     let may_chain = Container::of_mime(&start.content_type) == Container::Ogg
         && start.continues.is_some()

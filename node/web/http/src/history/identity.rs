@@ -57,7 +57,7 @@ async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
     loop {
         ctx.reporter.history.set_clock(ctx.clock.now_ms());
         // The secret is created with the first stream or episode, so a cluster that serves only the etcd API gets no
-        // extra key. Any node may create it, because the leader may run a release without history.
+        // extra key. Any node may create it.
         let is_missing = !anonymizer.load_secret()
             && ctx.raft.settings().history
             && ctx.raft.with_catalog(|catalog| !(catalog.origins.is_empty() && catalog.library.episodes.is_empty()));

@@ -132,8 +132,7 @@ async fn log_in(
     Err(IngestError::Unauthorized)
 }
 
-/// The state of an RTMP source that is passed to the next process. A release without RTMP cannot decode it as an HTTP
-/// source, and therefore closes the connection.
+/// The state of an RTMP source that is passed to the next process.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SavedSource {
     from: SocketAddr,

@@ -143,7 +143,7 @@ impl<'a> Broadcast<'a> {
         let mut history = songs.plays(reported);
         let current = match heard {
             Some(_) if reported.is_some() => Some(history.remove(0).song),
-            // The source sends no title, or its origin runs an earlier release.
+            // The source sends no title.
             Some((origin, log)) => {
                 let title = if origin.plays_silence() { Title::default() } else { log.title.clone() };
                 Some(Song {

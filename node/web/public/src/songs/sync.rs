@@ -45,7 +45,7 @@ pub(super) async fn run(songs: &Songs) {
         let Some(node) = peers.min_by_key(|node| (*node <= previous, *node)) else { continue };
         (previous, syncs) = (node, syncs.saturating_add(1));
         if let Err(error) = fetch(songs, node).await {
-            // Earlier releases do not have the RPC. The next round uses another node.
+            // The next round uses another node.
             tracing::debug!(node = %format_args!("{node:x}"), %error, "cannot fetch the recent songs");
         }
     }

@@ -65,7 +65,7 @@ pub(super) struct FileRequest<'a> {
     pub(super) applicant: &'a Applicant<'a>,
     /// The player's client group, if it is new to this node.
     pub(super) newcomer: Option<u64>,
-    /// The parameter `v` of a segment's URL. The playlists of earlier versions omit it.
+    /// The parameter `v` of a segment's URL. The URL of a gap has none.
     pub(super) checksum: Option<&'a str>,
     /// The parameter `ago` of the rewind playlist.
     pub(super) ago: Option<&'a str>,
