@@ -1,5 +1,7 @@
 //! Compiles the .proto files with protox: no protoc is needed.
 
+mod stubs;
+
 /// Internal services: between nodes, and on the admin socket.
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/recovery.proto"];
 
@@ -131,15 +133,16 @@ const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(CLIENTS.iter().chain(&INTERNAL), ["proto"])?;
-    let mut builder = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec");
+    let mut builder = prost_build::Config::new();
+    builder.bytes(["."]).service_generator(Box::new(stubs::Stubs));
     for message in SETTINGS {
-        builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);
+        builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);
     }
     for message in RESPONSES {
-        builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_RESPONSE);
+        builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_RESPONSE);
     }
     // The HTTP API published this schema under another name.
-    builder = builder.message_attribute(".autoradio.admin.v1.AddAlertRequest", "#[schema(as = NewAlert)]");
+    builder.message_attribute(".autoradio.admin.v1.AddAlertRequest", "#[schema(as = NewAlert)]");
     builder.compile_fds(files)?;
     let mut clients = protox::Compiler::new(["proto"])?;
     let descriptors = clients.include_imports(true).open_files(CLIENTS)?.encode_file_descriptor_set();

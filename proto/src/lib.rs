@@ -6,6 +6,7 @@
 
 pub mod codec;
 pub mod failure;
+pub mod grpc;
 
 /// The encoded `FileDescriptorSet` of the client port's services, for reflection and the JSON gateway.
 pub const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");
