@@ -11,7 +11,7 @@ const LEGACY_CHARSETS: &str = "cp1252 cp1250 cp1251 cp1253 cp1254 cp1255 cp1256 
     gb18030 big5 euc-kr euc-jp iso-8859-2 koi8-r ibm866 macintosh";
 /// The charset of a playlist is guessed from this much of its text, which bounds the time.
 const PLAYLIST_SAMPLE_BYTES: usize = 64 << 10;
-const UTF_8_BOM: &[u8] = b"\xef\xbb\xbf";
+pub(crate) const UTF_8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// Looks up a charset by its WHATWG label, ignoring case.
 pub(crate) fn by_label(name: &[u8]) -> Option<&'static Encoding> {

@@ -52,7 +52,8 @@ impl<'a> Location<'a> {
 pub fn read(bytes: &[u8], is_known: &dyn Fn(&str) -> bool) -> Result<Vec<String>, InvalidValue> {
     let mut text = charset::decode_unicode_playlist(bytes);
     // Some programs cut a title inside a character, which does not spoil the paths.
-    if entries(&text).iter().any(|entry| entry.contains(char::REPLACEMENT_CHARACTER)) {
+    let has_damaged_entry = entries(&text).iter().any(|entry| entry.contains(char::REPLACEMENT_CHARACTER));
+    if has_damaged_entry && !bytes.starts_with(charset::UTF_8_BOM) {
         let names = |text: &str| {
             text.split(['/', '\\', '\n', '=', '"'])
                 .map(file::trim)

@@ -146,7 +146,9 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
             let stored = Vec::from_iter(parts(path).map(folded));
             let common = stored.iter().zip(&wanted).take_while(|(a, b)| a == b).count();
             let is_match = if is_imported {
-                is_same_song(&wanted, &stored, common, self.get(*id)?.1)
+                // Unless the library has that name too, a leading `#` has commented the entry out.
+                let is_comment = reference.starts_with('#') && common < wanted.len();
+                !is_comment && is_same_song(&wanted, &stored, common, self.get(*id)?.1)
             } else {
                 common == wanted.len()
             };
@@ -207,6 +209,15 @@ mod tests {
         let tracks = (0..).map(TrackId).zip(tracks.iter().map(track)).collect::<Vec<(_, std::sync::Arc<_>)>>();
         let library = Library { tracks: tracks.into(), ..Library::default() };
         References::new(&library, |_| true).find_imported(entry).map(|(_, track)| track.path().into())
+    }
+
+    #[test]
+    fn commented_entry_matches_no_track() {
+        let tracks = [("Anna/Blue Moon.mp3", "Anna"), ("Hits/#1 Crush.mp3", "Ben"), ("#Top/Red Sun.mp3", "Cleo")];
+        assert!(import(&tracks, "Music/Anna/Blue Moon.mp3").is_ok());
+        assert_eq!(import(&tracks, "#Music/Anna/Blue Moon.mp3").unwrap_err().code(), Code::NotFound);
+        assert_eq!(import(&tracks, "#1 Crush.mp3").unwrap(), "Hits/#1 Crush.mp3");
+        assert_eq!(import(&tracks, "#Top\\Red Sun.mp3").unwrap(), "#Top/Red Sun.mp3");
     }
 
     #[test]

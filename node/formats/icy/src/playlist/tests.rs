@@ -51,6 +51,12 @@ fn other_formats_and_too_many_entries_are_rejected() {
 }
 
 #[test]
+fn damaged_entry_does_not_spoil_the_others_in_a_file_with_a_byte_order_mark() {
+    let bytes = ["\u{feff}Ærø.mp3\n".as_bytes(), b"Caf\xe9.mp3\n"].concat();
+    assert_eq!(read(&bytes, &|_| false).unwrap(), ["Ærø.mp3", "Caf\u{fffd}.mp3"]);
+}
+
+#[test]
 fn unicode_is_read_with_and_without_a_byte_order_mark() {
     for text in ["a/Ærø.mp3", "\u{feff}a/Ærø.mp3"] {
         let utf_16 = |bytes: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(bytes));
