@@ -42,12 +42,15 @@ pub(crate) fn ask(what: String, text: &str, yes: bool) -> Result<(), CliError> {
 
 /// Decides from `--yes`, the presence of a terminal and the answer, if any, whether the command is confirmed.
 fn decide(yes: bool, terminal: bool, answer: Option<&str>, what: String) -> Result<(), CliError> {
-    let answer = answer.map(|answer| answer.trim().to_ascii_lowercase()).unwrap_or_default();
-    match answer.as_str() {
+    // In UTF-16, the line ends with half a character.
+    let answer = answer.unwrap_or_default().trim_matches(|it: char| it.is_whitespace() || it == '\u{fffd}');
+    match answer.to_ascii_lowercase().as_str() {
         _ if yes => Ok(()),
         "y" | "yes" => Ok(()),
-        "" if !terminal => Err(CliError::ConfirmationRequired(what)),
-        _ => Err(CliError::NotConfirmed(what)),
+        "n" | "no" => Err(CliError::NotConfirmed(what)),
+        _ if terminal => Err(CliError::NotConfirmed(what)),
+        // Other input is not meant for this command, such as the list that a script's loop reads.
+        _ => Err(CliError::ConfirmationRequired(what)),
     }
 }
 
@@ -85,14 +88,14 @@ mod tests {
     fn missing_terminal_does_not_confirm() {
         for terminal in [true, false] {
             assert_eq!(exit(true, terminal, None), Exit::Ok);
-            for yes in ["y\n", " Yes", "YES\r\n"] {
+            for yes in ["y\n", " Yes", "YES\r\n", TextFile::decode(b"\xff\xfey\0\r\0\n").text()] {
                 assert_eq!(exit(false, terminal, Some(yes)), Exit::Ok);
             }
-            for no in ["n\n", "no", "yikes\n", "delete"] {
+            for no in ["n\n", "no"] {
                 assert_eq!(exit(false, terminal, Some(no)), Exit::Failed);
             }
         }
-        for nothing in [None, Some(""), Some("\n")] {
+        for nothing in [None, Some(""), Some("\n"), Some("yikes\n"), Some("/next.mp3\n")] {
             assert_eq!(exit(false, true, nothing), Exit::Failed);
             assert_eq!(exit(false, false, nothing), Exit::Usage);
         }

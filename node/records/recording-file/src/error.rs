@@ -20,13 +20,11 @@ pub enum DownloadError {
     /// The audio format changes, and ffmpeg could not join the parts.
     #[error(
         "the audio format changes in this recording, and ffmpeg could not convert it: {0}; \
-         install ffmpeg, or add --raw to get the stream as it was broadcast"
+         with --raw, you get the stream as it was broadcast"
     )]
     Convert(#[source] io::Error),
     /// ffmpeg could not write a video file.
-    #[error(
-        "ffmpeg could not write the video file: {0}; install ffmpeg, or add --raw to get the stream as it was broadcast"
-    )]
+    #[error("ffmpeg could not write the video file: {0}; with --raw, you get the stream as it was broadcast")]
     Video(#[source] io::Error),
     /// The output could not be written.
     #[error("cannot write the output: {0}")]
