@@ -113,7 +113,7 @@ impl Node {
             rtmp: ports::bind_all(&config.rtmp_listen, "RTMP sources", "--rtmp-listen").await?,
         };
         let found = identity::find(&config, &start).await?;
-        old_peers::check(&config, &found.identity).await?;
+        old_peers::check(&config, &found.identity, saved.revision != 0).await?;
         // After the probe, because a refused upgrade must leave the data folder unchanged.
         data_owner::claim(&config.data_dir, &found.identity, found.bootstrap.is_some())
             .map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;

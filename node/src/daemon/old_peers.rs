@@ -1,7 +1,7 @@
 //! Refuses to start beside a running peer whose program does not support [`Level::MINIMUM`]. The check runs before the
 //! Raft directory is opened, so that the old program can be started again.
 
-use std::io;
+use std::{io, time::Duration};
 
 use autoradio_cluster::{membership::old_peers, trust::Keyring};
 use autoradio_machine::Level;
@@ -14,6 +14,13 @@ use crate::config::Config;
 /// Releases up to 1.1.0 empty this file at each start.
 const CHECKED_FILE: &str = "peers-checked";
 
+/// Covers TCP, TLS and the requests at the longest supported round trip, because none has been measured yet.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Listeners that were handed over wait for the probe, and low-latency players have 2.5 s of audio. If the probe misses
+/// an old peer, the cluster stays below the minimum level, and this node refuses writes.
+const HANDOVER_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
 fn failed(config: &Config, source: io::Error) -> StartError {
     StartError::DataDir { dir: config.data_dir.clone(), source }
 }
@@ -25,14 +32,15 @@ async fn is_recorded(config: &Config) -> io::Result<bool> {
     }
 }
 
-pub(super) async fn check(config: &Config, me: &Identity) -> Result<(), StartError> {
+pub(super) async fn check(config: &Config, me: &Identity, is_handover: bool) -> Result<(), StartError> {
     if is_recorded(config).await.map_err(|error| failed(config, error))? {
         return Ok(());
     }
     let mut peers = Consensus::last_known_peers(&identity::raft_dir(config));
     peers.remove(&me.node_id);
     let keyring = Keyring::open(&config.data_dir, me)?;
-    let running = old_peers(me, &keyring, &peers).await;
+    let timeout = if is_handover { HANDOVER_PROBE_TIMEOUT } else { PROBE_TIMEOUT };
+    let running = old_peers(me, &keyring, &peers, timeout).await;
     if !running.is_empty() {
         return Err(StartError::OldPeers { urls: running.join(", ") });
     }

@@ -96,7 +96,7 @@ async fn node_does_not_join_an_old_cluster() {
     let _old = serve_old_member(addr);
     let join = Start::Join(format!("http://{addr}"));
     let error = Node::start_as(config(dir.path(), "n1"), join).await.err().unwrap().to_string();
-    assert!(error.contains("below feature level 9") && error.contains("upgrade every node to 1.1.0"), "{error}");
+    assert!(error.contains("below feature level 9") && error.contains("upgrade the cluster"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

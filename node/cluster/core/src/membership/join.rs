@@ -16,7 +16,7 @@ use tonic::{Code, Request, Response, Status, transport::Channel};
 use super::{
     join_limits::JoinLimits,
     missing_voters::describe_unreachable_voters,
-    old_peers::{BELOW_CLUSTER_LEVEL, BELOW_MINIMUM_LEVEL, UPGRADE_ADVICE, old_node_request},
+    old_peers::{BELOW_CLUSTER_LEVEL, BELOW_MINIMUM_LEVEL, old_node_request},
     token_join,
 };
 use crate::{
@@ -96,7 +96,7 @@ pub enum JoinError {
     },
     #[error(
         "cannot join {url}: its cluster is below feature level {level}, because a member runs a version of autoradio \
-        before 1.1.0 or has never started: {UPGRADE_ADVICE}",
+        before 1.1.0 or has never started: upgrade the cluster to this version first (see docs/operating/upgrades.md)",
         level = Level::MINIMUM
     )]
     OldCluster { url: String },

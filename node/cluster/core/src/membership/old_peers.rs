@@ -15,10 +15,6 @@ use crate::{
     trust::{Keyring, PeerName},
 };
 
-/// Timeout for probing a peer's release. It covers TCP, TLS and the requests at the longest supported round trip,
-/// because no round trip has been measured yet. An unreachable peer fails sooner, at the connect timeout.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
-
 /// How to upgrade a cluster that has such peers.
 pub const UPGRADE_ADVICE: &str = "upgrade every node to 1.1.0 first; or stop all nodes, install this version on \
     each, and start them (see docs/operating/upgrades.md)";
@@ -45,11 +41,12 @@ pub fn old_peers<'a>(
     me: &'a Identity,
     keyring: &'a Keyring,
     peers: &'a BTreeMap<NodeId, String>,
+    probe_timeout: Duration,
 ) -> BoxFuture<'a, Vec<&'a str>> {
     Box::pin(async move {
         let mut probes = FuturesUnordered::new();
         for (node_id, url) in peers {
-            probes.push(timeout(PROBE_TIMEOUT, probe(me, keyring, *node_id, url)));
+            probes.push(timeout(probe_timeout, probe(me, keyring, *node_id, url)));
         }
         let mut urls = Vec::new();
         while let Some(finding) = probes.next().await {

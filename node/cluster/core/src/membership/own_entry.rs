@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Command, Member, MemberUpdate, PublicFace};
+use autoradio_machine::{Command, Machine, Member, MemberUpdate, PublicFace};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::WatchReceiverExt;
 use futures_util::future::BoxFuture;
@@ -35,6 +35,7 @@ pub struct MemberEntry {
 pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut catalog = raft.watch_catalog();
+        let mut status = raft.watch_status();
         let mut wire = raft.peers().keyring().watch_tls_mode();
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
         let (mut leaders, mut options_checked) = (raft.watch_leader(), false);
@@ -58,6 +59,8 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
                     () = stop.cancelled() => return,
                     Ok(()) = wire.changed() => continue,
                     Ok(()) = catalog.changed() => continue,
+                    // Another node may record the minimum level for this one, which does not change the catalog.
+                    Ok(()) = status.changed(), if raft.read(Machine::level) < level => continue,
                 }
             };
             let Some(done) = stop.run_until_cancelled(publish(&raft, command, address_changed)).await else { return };
