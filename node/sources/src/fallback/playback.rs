@@ -53,6 +53,8 @@ enum Takeover {
     Done(HeldClaim),
     /// It replaces the claim of this node's previous fallback, which has this epoch.
     From(u64),
+    /// It has displaced this node's source, which claimed the mount and then sent nothing.
+    FromEmptySource,
     Vacant,
 }
 
@@ -124,7 +126,7 @@ pub(super) async fn play_fallbacks(
                 .map_or(None, |(handle, held)| Some((handle, Takeover::Done(held)))),
             _ => take_slot(&live, &control, || live.slot().displace(|source| Some(source.epoch) == displaced))
                 .await
-                .map(|handle| (handle, held.map_or(Takeover::Vacant, Takeover::From))),
+                .map(|handle| (handle, Takeover::after(&live, held, displaced))),
         };
         let Some((handle, takeover)) = slot else { return };
         let preferred = mount.stand_ins().take_while(|other| **other != choice.fallback);
@@ -148,10 +150,10 @@ async fn play(
     mut choice: Choice,
 ) -> EndReason {
     let begun = async {
-        let follows_own = matches!(takeover, Takeover::From(_));
+        let follows_own = matches!(takeover, Takeover::From(_) | Takeover::FromEmptySource);
         let held = takeover.claim(claims, live, &origin).await?;
         let has_end = held.previous_holder == Some(origin.node) && live.reported_end(&ctx.view.now()) <= live.newest();
-        // The previous fallback may have played nothing, so listeners cannot wait for an unreachable node again.
+        // The previous writer may have played nothing, so listeners cannot wait for an unreachable node again.
         let mut writer = match follows_own && has_end {
             true => Writer::follow(claims, live, handle, origin.clone(), held),
             false => Writer::start(claims, live, handle, origin.clone(), held, false).await,
@@ -218,11 +220,22 @@ async fn play(
 }
 
 impl Takeover {
+    /// `fallback` and `source` are the epochs of this node's previous fallback and of the source that was displaced.
+    fn after(live: &LiveMount, fallback: Option<u64>, source: Option<u64>) -> Self {
+        match (fallback, source, live.newest()) {
+            (Some(epoch), ..) => Self::From(epoch),
+            (None, Some(epoch), Some(newest)) if newest.epoch < epoch => Self::FromEmptySource,
+            _ => Self::Vacant,
+        }
+    }
+
     async fn claim(self, claims: &Claims, live: &Arc<LiveMount>, origin: &Origin) -> Result<HeldClaim, ClaimError> {
         let may_replace = |present: &Claim| !matches!(self, Self::From(epoch) if epoch != present.epoch);
         let held = match self {
             Self::Done(held) => held,
-            Self::From(_) | Self::Vacant => claim_if(claims, live, origin, Urgency::BuffersLow, may_replace).await?,
+            Self::From(_) | Self::FromEmptySource | Self::Vacant => {
+                claim_if(claims, live, origin, Urgency::BuffersLow, may_replace).await?
+            }
         };
         let (mount, epoch, reason) = (live.name(), held.epoch, &origin.reason);
         match origin.kind() == OriginKind::Playout {
