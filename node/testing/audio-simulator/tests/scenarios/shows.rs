@@ -74,8 +74,8 @@ fn run_show_with_file(dj_node: u8, dj_until_s: u64) -> Report {
     const FILE: Track = Track::new("talk/Dora - Talk.wav", 900, 60, "");
     const SHOW: &[&str] =
         &["show", "create", RADIO, "Talk", "--slot=Sun 01:53-01:54", "--dj=dj-d", "--track", FILE.path];
-    let dj =
-        Live { letter: 'D', is_dj: true, node: dj_node, connected_s: 45..dj_until_s, on_air_s: vec![(60, dj_until_s)] };
+    let on_air_s = vec![(60, dj_until_s.min(120))];
+    let dj = Live { letter: 'D', is_dj: true, node: dj_node, connected_s: 45..dj_until_s, on_air_s };
     let encoder = Live { letter: 'E', is_dj: false, node: 1, connected_s: 20..120, on_air_s: vec![(20, 60)] };
     cluster(3).round_trip_ms(80).run_script(&Script {
         tracks: &[FILE],
@@ -93,7 +93,8 @@ fn run_show_with_file(dj_node: u8, dj_until_s: u64) -> Report {
 #[test]
 fn file_of_a_show_leaves_the_mount_to_its_waiting_dj() {
     for dj_node in 1..=3 {
-        let report = run_show_with_file(dj_node, 120);
+        // The nodes see the show end up to a moment after second 120, and the DJ stays until then.
+        let report = run_show_with_file(dj_node, 121);
         assert!(report.trace.iter().all(|(_, line)| !line.contains("playing a show")), "with the DJ on {dj_node}");
     }
 }
