@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{EpochStart, LogLimits, MountLog, Parser, Splicer, video_testing::*};
 
-const VERSIONS: [u32; 1] = [1];
+/// Version 2 is the format of 1.1.0.
+const VERSIONS: [u32; 1] = [2];
 /// The name, the content type and ffmpeg's options.
 const FORMATS: [(&str, &str, &str); 3] = [
     ("h264-ts", "video/mp2t", "-c:v libx264 -preset veryfast -b_strategy 0 -c:a aac -b:a 16k -f mpegts"),
