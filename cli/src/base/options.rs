@@ -5,7 +5,9 @@ use std::marker::PhantomData;
 use autoradio_proto::admin::{MountSettings, TranscodeSettings};
 use autoradio_settings::{Json, Kind, Setting, Settings as Message};
 use clap::{
-    Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, builder::PossibleValuesParser, error::ErrorKind,
+    Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches,
+    builder::{PossibleValue, PossibleValuesParser},
+    error::ErrorKind,
     value_parser,
 };
 use serde_json::Value;
@@ -118,7 +120,8 @@ impl<M> Clear<M> {
 
 impl<M: Message> Args for Clear<M> {
     fn augment_args(command: Command) -> Command {
-        let names = autoradio_settings::clearable::<M>().map(|it| it.name);
+        // The manual also shows a field's name, as in `--clear slots`.
+        let names = autoradio_settings::clearable::<M>().map(|it| PossibleValue::new(it.name).alias(it.field));
         let option = Arg::new("clear").long("clear").value_name("NAME").help("Reset a setting [comma-separated]");
         command
             .arg(option.action(ArgAction::Append).value_delimiter(',').value_parser(PossibleValuesParser::new(names)))
@@ -131,7 +134,7 @@ impl<M: Message> Args for Clear<M> {
 
 impl<M: Message> FromArgMatches for Clear<M> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let find = |name: &String| M::TABLE.iter().find(|it| it.name == name);
+        let find = |name: &String| M::TABLE.iter().find(|it| it.name == name || it.field == name);
         let settings = matches.get_many::<String>("clear").into_iter().flatten().filter_map(find).collect();
         Ok(Self { settings, message: PhantomData })
     }
