@@ -20,8 +20,8 @@ const RESTORE_AFTER_S: u64 = 60;
 /// The login that `populate.sh` creates before it enables authentication.
 const AS_ROOT: &str = "export ETCDCTL_USER=root:root-password";
 
-/// Fields that describe the responding node rather than stored state.
-const VOLATILE: [&str; 3] = ["answered_by", "header", "ready"];
+/// Fields that describe the responding node rather than stored state. An `etag` is a hash of the reply's other fields.
+const VOLATILE: [&str; 4] = ["answered_by", "etag", "header", "ready"];
 
 /// The stored fields of a mount in radioctl's output. The others describe what is on air.
 const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
@@ -206,9 +206,10 @@ impl State {
     fn assert_reports(&self, cluster: &Cluster, n: usize, reports: &BTreeMap<String, Value>) {
         assert!(!reports.is_empty(), "something was recorded");
         let mut lost = Vec::new();
-        for (command, recorded) in reports {
-            match self.report(cluster, n, command) {
-                Ok(output) => differences(recorded, &output, &format!("{command}: "), &mut lost),
+        for (command, mut recorded) in reports.clone() {
+            remove_volatile(&mut recorded);
+            match self.report(cluster, n, &command) {
+                Ok(output) => differences(&recorded, &output, &format!("{command}: "), &mut lost),
                 Err(error) => lost.push(format!("{command}: {error}")),
             }
         }
