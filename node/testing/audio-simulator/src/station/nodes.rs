@@ -32,7 +32,7 @@ pub(crate) struct Nodes {
     count: Host,
     programs: PathBuf,
     log_level: String,
-    /// Whether the nodes transcode with ffmpeg. Earlier releases lack that option.
+    /// Whether the nodes transcode with ffmpeg.
     pub(crate) transcodes: bool,
     notifications: BTreeMap<Host, UnixDatagram>,
 }

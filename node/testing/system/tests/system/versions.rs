@@ -1,7 +1,7 @@
 //! Every kind of command leads to the same state on all members, whichever member is the leader and whichever receives
 //! the command.
 //!
-//! `scripts/test upgrade` runs the same commands on clusters that include earlier releases.
+//! `scripts/test upgrade` runs the same commands on clusters that include the latest release.
 
 use autoradio_system::{
     Cluster,
