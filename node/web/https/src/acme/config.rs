@@ -20,8 +20,11 @@ pub(super) struct AcmeConfig {
 impl AcmeConfig {
     /// Returns the settings if this node must renew the certificate: it is the leader, and `acme-email` is set.
     pub(super) fn active(ctx: &Context) -> Option<Self> {
-        let settings = ctx.view.now().settings.clone();
-        (ctx.raft.is_leader() && !settings.acme_email.is_empty()).then(|| Self {
+        let view = ctx.view.now();
+        let settings = &view.settings;
+        // A new cluster's founder publishes its addresses moments after it has become the leader.
+        let has_addresses = view.catalog.members.get(&view.me).is_some_and(|member| member.started());
+        (ctx.raft.is_leader() && has_addresses && !settings.acme_email.is_empty()).then(|| Self {
             domain: settings.domain.clone(),
             email: settings.acme_email.clone(),
             directory: settings.acme_directory.clone(),
