@@ -170,7 +170,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     // Replace the toolchain by stubs, and point the script at the binaries that are already built.
     let folder = testbed.folder("compiler");
     let built = program("autoradio-node").parent().expect("it is in a folder").to_owned();
-    std::os::unix::fs::symlink(built, folder.join("debug")).expect("a link is made");
+    std::os::unix::fs::symlink(built, folder.join("demo")).expect("a link is made");
     fake(&folder, "cargo", "exit 0");
     fake(&folder, "rustc", "echo rustc 1.999.0");
     let keys = folder.join("keys");
