@@ -101,7 +101,7 @@ def unchecked_times(parts: list[Part]) -> list[str]:
 
 def slowest_tests(parts: list[Part]) -> list[str]:
     tests = sorted(((seconds, part.name, test) for part in parts for seconds, test in part.durations), reverse=True)
-    return [f"{seconds:>6.1f} s  {part:<12}{test}" for seconds, part, test in tests[:SLOWEST_TESTS]]
+    return [f"{seconds:>6.1f} s  {part:<17}{test}" for seconds, part, test in tests[:SLOWEST_TESTS]]
 
 
 def main() -> int:

@@ -59,7 +59,7 @@ class Summary(Case):
         log = "".join(f"DURATION: {seconds}.0 s: test{seconds}\n" for seconds in range(30))
         listed = summary("console", log=log)[1].partition("Slowest tests (20):\n")[2].splitlines()
         self.assertEqual([line.split()[-1] for line in listed], [f"test{seconds}" for seconds in range(29, 9, -1)])
-        self.expect(summary(cases=[("a", "")]), 0, "1.5 s  unit        crate a\n")
+        self.expect(summary(cases=[("a", "")]), 0, "1.5 s  unit             crate a\n")
 
     def test_a_measured_time_must_be_checked(self):
         with tempfile.TemporaryDirectory() as folder:
