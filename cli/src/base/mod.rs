@@ -1,4 +1,4 @@
-//! What all subjects share: the session, output, confirmation, errors, and the parsing of values and settings.
+//! Shared code: the session, output, confirmation, errors, and the parsing of values and settings.
 
 pub(crate) mod calendar;
 pub(crate) mod confirm;

@@ -1,4 +1,4 @@
-//! Who may listen, and at which addresses: accounts, links, bans, aliases and routing.
+//! Listener accounts, links, bans, aliases and routing.
 
 pub(crate) mod accounts;
 pub(crate) mod alias;

@@ -1,4 +1,4 @@
-//! What the station plays: the library, playlists, the queue, downloads, shows and episodes.
+//! The library, playlists, the queue, downloads, shows and episodes.
 
 pub(crate) mod day;
 pub(crate) mod download;

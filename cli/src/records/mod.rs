@@ -1,4 +1,4 @@
-//! What has aired: statistics, the play log, reports and recordings.
+//! Statistics, the play log, reports and recordings.
 
 pub(crate) mod history;
 pub(crate) mod recording;

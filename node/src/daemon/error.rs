@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use autoradio_cluster::{
-    membership::{JoinError, UPGRADE_ADVICE},
+    membership::JoinError,
     tls::TlsError,
 };
 use autoradio_machine::hex_id;
@@ -76,8 +76,9 @@ pub enum StartError {
     DuplicateNodeId(String),
     /// Peers still run a release that this version cannot share a cluster with.
     #[error(
-        "not starting, because a version of autoradio before 1.1.0 is running at {urls}: {UPGRADE_ADVICE}. This \
-         node's data is unchanged, and the old version can be started on it again"
+        "not starting, because a version of autoradio before 1.1.0 is running at {urls}: upgrade every node to \
+         1.1.0 first; or stop all nodes, install this version on each, and start them (see \
+         docs/operating/upgrades.md). This node's data is unchanged, and the old version can be started on it again"
     )]
     OldPeers { urls: String },
     /// The node's keys or certificates cannot be created or loaded.

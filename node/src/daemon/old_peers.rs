@@ -17,8 +17,8 @@ const CHECKED_FILE: &str = "peers-checked";
 /// Covers TCP, TLS and the requests at the longest supported round trip, because none has been measured yet.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Listeners that were handed over wait for the probe, and low-latency players have 2.5 s of audio. If the probe misses
-/// an old peer, the cluster stays below the minimum level, and this node refuses writes.
+/// Listeners that were handed over wait for the probe, and low-latency players have 2.5 s of audio. An old peer that the
+/// probe misses is treated like one that is down.
 const HANDOVER_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn failed(config: &Config, source: io::Error) -> StartError {

@@ -1,4 +1,4 @@
-//! What all commands print with: the output format, errors, tables, units and progress.
+//! Output for all commands: the format, errors, tables, units and progress.
 
 pub(crate) mod json;
 pub(crate) mod progress;

@@ -22,7 +22,7 @@ pub use certificates::{MemberRequestError, ServerCertificateError, certify_serve
 pub use join::{Applicant, JoinError, probe, request_join};
 pub use minimum_level::reach_minimum_level;
 pub use missing_voters::{describe_unreachable_voters, label};
-pub use old_peers::{UPGRADE_ADVICE, old_peers};
+pub use old_peers::old_peers;
 pub use own_entry::{MemberEntry, publish_self};
 pub use reconciler::reconcile_membership;
 pub use report::{ProcessInstance, refresh_own_load, report_to_all};

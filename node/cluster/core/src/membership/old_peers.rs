@@ -15,10 +15,6 @@ use crate::{
     trust::{Keyring, PeerName},
 };
 
-/// How to upgrade a cluster that has such peers.
-pub const UPGRADE_ADVICE: &str = "upgrade every node to 1.1.0 first; or stop all nodes, install this version on \
-    each, and start them (see docs/operating/upgrades.md)";
-
 /// The code with which a member of any release rejects a joining node that does not support the cluster's level.
 pub(super) const BELOW_CLUSTER_LEVEL: Code = Code::FailedPrecondition;
 /// The code with which this version rejects an old node while its own cluster is below the minimum level.
