@@ -20,6 +20,7 @@ use landlock::{
 };
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
+    sock_filter,
 };
 
 /// The rights to files as of Linux 6.2. An older kernel enforces those that it knows.
@@ -76,6 +77,20 @@ const DENIED_CALLS: &[libc::c_long] = &[
 ];
 /// libc does not name this call on every architecture. Its number is the same on all.
 const FCHMODAT2: libc::c_long = 452;
+
+/// `F_SETOWN` and `F_SETOWN_EX`.
+const FCNTL_SET_OWNER: [u64; 2] = [8, 15];
+/// `FIOSETOWN` and `SIOCSPGRP`.
+const IOCTL_SET_OWNER: [u64; 2] = [0x8901, 0x8902];
+
+/// On amd64, each call has a second number for x32 programs, with bit 30 set (`seccomp(2)`). This filter loads the
+/// number, and denies all of those.
+const DENY_X32: [sock_filter; 4] = [
+    sock_filter { code: (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16, jt: 0, jf: 0, k: 0 },
+    sock_filter { code: (libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K) as u16, jt: 0, jf: 1, k: 1 << 30 },
+    sock_filter { code: libc::BPF_RET as u16, jt: 0, jf: 0, k: libc::SECCOMP_RET_ERRNO | libc::EPERM.unsigned_abs() },
+    sock_filter { code: libc::BPF_RET as u16, jt: 0, jf: 0, k: libc::SECCOMP_RET_ALLOW },
+];
 
 /// What this kernel lets the process use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,6 +211,18 @@ fn deny_calls() -> Result<(), seccompiler::Error> {
     let mut rules: BTreeMap<i64, Vec<SeccompRule>> = DENIED_CALLS.iter().map(|call| (*call as _, Vec::new())).collect();
     let names_another_process = SeccompCondition::new(0, SeccompCmpArgLen::Dword, SeccompCmpOp::Ne, 0)?;
     rules.insert(libc::SYS_prlimit64 as _, vec![SeccompRule::new(vec![names_another_process])?]);
+    // The owner of a descriptor is sent a signal when it is ready.
+    let has_command = |commands: &[u64]| {
+        let rule = |command| {
+            SeccompRule::new(vec![SeccompCondition::new(1, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, command)?])
+        };
+        commands.iter().copied().map(rule).collect::<Result<Vec<_>, _>>()
+    };
+    rules.insert(libc::SYS_fcntl as _, has_command(&FCNTL_SET_OWNER)?);
+    rules.insert(libc::SYS_ioctl as _, has_command(&IOCTL_SET_OWNER)?);
+    if cfg!(target_arch = "x86_64") {
+        seccompiler::apply_filter(&DENY_X32)?;
+    }
     let denial = SeccompAction::Errno(libc::EPERM.unsigned_abs());
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, denial, env::consts::ARCH.try_into()?)?;
     seccompiler::apply_filter(&BpfProgram::try_from(filter)?)
@@ -254,5 +281,15 @@ mod tests {
             assert!(!succeeds(shell(), &denied), "{denied}");
         }
         assert!(!succeeds(shell(), "kill -0 $PPID"));
+    }
+
+    #[test]
+    fn program_can_neither_choose_the_owner_of_a_descriptor_nor_use_x32_calls() {
+        if !SandboxSupport::get().has_seccomp {
+            return autoradio_skip::skip("the kernel has no seccomp");
+        }
+        let is_denied = |call: &str| succeeds(shell(), &format!("perl -e 'pipe R, W; {call}; exit($! != 1)'"));
+        assert!(is_denied("fcntl R, 8, getppid") && !is_denied("fcntl R, 9, 0"));
+        assert!(!cfg!(target_arch = "x86_64") || is_denied("syscall 0x40000027"));
     }
 }
