@@ -108,6 +108,9 @@ fn run(args: Args) -> Result<Exit, CliError> {
         one_line: false,
     };
     questions::confirm(&args.command)?;
+    if let Ok(line) = Args::command().try_get_matches() {
+        base::output::secrets::protect_output(&line)?;
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Output)?;
     let result = runtime.block_on(async {
         let outcome = session.run(&args.command).await?;

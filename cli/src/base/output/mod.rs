@@ -3,6 +3,7 @@
 pub(crate) mod json;
 pub(crate) mod progress;
 pub(crate) mod screen;
+pub(crate) mod secrets;
 pub(crate) mod settings;
 mod style;
 pub(crate) mod table;

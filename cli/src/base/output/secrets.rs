@@ -1,0 +1,71 @@
+//! Keeps other accounts from reading a file to which the shell has redirected a secret (invariant 10).
+
+use std::{
+    fs::{File, Permissions},
+    io,
+    os::{fd::AsFd, unix::fs::PermissionsExt},
+};
+
+use clap::ArgMatches;
+
+use crate::base::error::CliError;
+
+/// The commands that can print a password, a token, a key or a link that admits its holder.
+const WITH_SECRETS: [&str; 20] = [
+    "api-token create",
+    "apply",
+    "backup",
+    "console",
+    "create-mount",
+    "create-transcoding-mount",
+    "dj create",
+    "dj invite",
+    "dj reset-password",
+    "hook add",
+    "import",
+    "link",
+    "link-secret replace",
+    "link-secret show",
+    "listener add",
+    "reset-password",
+    "token create",
+    "user add",
+    "user invite",
+    "user reset-password",
+];
+
+/// Gives standard output mode 600 if it is a file, and the command can print a secret.
+pub(crate) fn protect_output(line: &ArgMatches) -> Result<(), CliError> {
+    let words = std::iter::successors(line.subcommand(), |(_, inner)| inner.subcommand());
+    let command = Vec::from_iter(words.map(|(word, _)| word)).join(" ");
+    if !WITH_SECRETS.contains(&command.as_str()) {
+        return Ok(());
+    }
+    let file = File::from(io::stdout().as_fd().try_clone_to_owned().map_err(CliError::Output)?);
+    let metadata = file.metadata().map_err(CliError::Output)?;
+    if !metadata.is_file() || metadata.permissions().mode() & 0o077 == 0 {
+        return Ok(());
+    }
+    file.set_permissions(Permissions::from_mode(0o600)).map_err(|error| {
+        CliError::Usage(format!(
+            "{command} prints a secret, but other accounts can read the file that it is redirected to ({error}); use a \
+             file of your own"
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn listed_commands_exist() {
+        let all = crate::args::Args::command();
+        for name in WITH_SECRETS {
+            let command = name.split(' ').try_fold(&all, |command, word| command.find_subcommand(word));
+            assert!(command.is_some_and(|command| !command.is_subcommand_required_set()), "{name}");
+        }
+    }
+}
