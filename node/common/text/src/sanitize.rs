@@ -30,10 +30,15 @@ pub fn lines(text: &str) -> String {
 }
 
 /// Like [`line()`], but for a CSV cell. A leading apostrophe keeps a spreadsheet from evaluating the text as a formula.
+/// In many countries, spreadsheets start a new cell at a semicolon.
 #[must_use]
 pub fn spreadsheet_cell(text: &str) -> String {
-    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-    format!("{}{}", if is_formula { "'" } else { "" }, line(text))
+    let guard = |part: &str| {
+        let is_formula =
+            part.trim_start_matches([' ', '"']).trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+        format!("{}{}", if is_formula { "'" } else { "" }, line(part))
+    };
+    Vec::from_iter(text.split(';').map(guard)).join(";")
 }
 
 /// Escapes the unsafe characters in serialized JSON, which still decodes to the same value.
@@ -58,6 +63,12 @@ mod tests {
 
     const UNSAFE: &str =
         "\0\t\r\u{1b}\u{7f}\u{85}\u{9b}\u{61c}\u{200e}\u{200f}\u{2028}\u{2029}\u{202a}\u{202e}\u{2066}\u{2069}\u{feff}";
+
+    #[test]
+    fn no_part_of_a_cell_starts_a_formula() {
+        assert_eq!(spreadsheet_cell("=1; +2;\"@3;a=4"), "'=1;' +2;'\"@3;a=4");
+        assert_eq!(spreadsheet_cell("Rock; Pop"), "Rock; Pop");
+    }
 
     #[test]
     fn control_and_bidirectional_characters_are_replaced() {

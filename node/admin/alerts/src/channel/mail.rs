@@ -109,6 +109,8 @@ fn compose(alert: &Alert, server: &Server, subject: &str, text: &str) -> Result<
     let account = Some(&server.user).filter(|user| mailbox(user).is_ok());
     let from = mailbox(alert.from.as_ref().or(account).or(alert.to.first()).ok_or("the mail has no recipient")?)?;
     let id = format!("<{:x}.{}@{}>", jiff::Timestamp::now().as_nanosecond(), alert.id, from.email.domain());
+    // Mail programs decode `=?utf-8?q?…?=` (RFC 2047). With a word joiner, it stays text, and is encoded as such.
+    let subject = subject.replace("=?", "=\u{2060}?");
     let builder = lettre::Message::builder().from(from).subject(subject).message_id(Some(id));
     let builder = alert.to.iter().try_fold(builder, |builder, to| mailbox(to).map(|to| builder.to(to)))?;
     builder.header(ContentType::TEXT_PLAIN).body(format!("{text}\n")).map_err(|error| invalid!("{error}"))
@@ -170,5 +172,14 @@ mod tests {
         let mail = compose(&alert, &server.unwrap(), "x\r\nBcc: c@a.test", "text").unwrap().formatted();
         let mail = String::from_utf8(mail).unwrap();
         assert!(mail.starts_with("From: me@a.test\r\n") && !mail.contains("\nBcc"), "{mail}");
+    }
+
+    #[test]
+    fn subject_that_looks_encoded_stays_text() {
+        let (alert, server) =
+            (Alert { to: vec!["b@a.test".into()], ..Alert::default() }, server("smtp://a.test").unwrap());
+        let mail = compose(&alert, &server, "a =?utf-8?q?other?= b", "text").unwrap().formatted();
+        let mail = String::from_utf8(mail).unwrap();
+        assert!(mail.contains("Subject: a =?utf-8?b?") && !mail.contains("?q?other"), "{mail}");
     }
 }
