@@ -191,6 +191,10 @@ impl Reporter {
                 LoadReport { node_id, load, instance, echo: echo.load(Ordering::Relaxed), after }
             })
         };
+        // hyper would go on sending after this call is dropped, and the meter would wait for those responses.
+        let ended = CancellationToken::new();
+        let reports = futures_util::StreamExt::take_until(reports, ended.clone().cancelled_owned());
+        let _ended = ended.drop_guard();
         // Count the attempt here too, because no report is sent if connecting fails.
         self.peers.reachability().record_request(node);
         let mut replies = client.report(reports).await?.into_inner();
