@@ -150,6 +150,7 @@ const EXAMPLES: &[&str] = &[
     "user add anna --role operator --prefix /anna/",
     "user invite ben --role viewer",
     "user set-password anna",
+    "user edit anna --prefix /anna/ --prefix /news.mp3",
     "user list",
     "user delete anna",
     "user reset-password anna",

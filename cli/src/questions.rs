@@ -53,20 +53,20 @@ fn question(command: &Command) -> Option<Question> {
         }
         Command::Node(NodeCommand::Remove { node, yes, .. }) => {
             let node = sanitize::line(node);
-            let text = format!("Remove {node} from the cluster? The node can only rejoin with a new id.");
+            let text = format!("Remove {node} from the cluster? It will erase its keys, its settings and its folder backups, and can only rejoin with a new id.");
             (format!("node remove {node}"), text, yes)
         }
         Command::Node(NodeCommand::Leave { yes, .. }) => {
-            let text = "Remove this node from its cluster? Its listeners will be disconnected. The node can only rejoin with a new id.";
+            let text = "Remove this node from its cluster? Its listeners will be disconnected. It will erase its keys, its settings and its folder backups, and can only rejoin with a new id.";
             ("node leave".into(), text.into(), yes)
         }
-        Command::User { command: UserCommand::Delete { name, yes, .. } } => {
+        Command::User { command: UserCommand::Delete { name, keep_tokens, yes, .. } } => {
             let name = sanitize::line(name);
-            (format!("user delete {name}"), format!("Delete the user {name} and end all their sessions?"), yes)
+            (format!("user delete {name}"), format!("Delete the user {name} and end all their {}?", ended(*keep_tokens)), yes)
         }
-        Command::User { command: UserCommand::ResetPassword { name, yes } } => {
+        Command::User { command: UserCommand::ResetPassword { name, keep_tokens, yes } } => {
             let name = sanitize::line(name);
-            let text = format!("Reset the password of {name} and end all their sessions?");
+            let text = format!("Reset the password of {name} and end all their {}?", ended(*keep_tokens));
             (format!("user reset-password {name}"), text, yes)
         }
         Command::Dj { command: DjCommand::ResetPassword { mount, name, yes } } => {
@@ -126,10 +126,6 @@ fn question(command: &Command) -> Option<Question> {
             let mount = sanitize::line(mount);
             (format!("source kick {mount}"), format!("Disconnect the source of {mount}?"), yes)
         }
-        Command::Cluster { command: ClusterCommand::Secure { yes, .. } } => {
-            let text = "Switch the connections between nodes to TLS? This cannot be undone.";
-            ("cluster secure".into(), text.into(), yes)
-        }
         // These commands need no prompt: `raft recover` and `delete-expired` do nothing without `--confirm`, `restore`
         // only adds to a cluster, and a revoked token or a lifted ban is easy to replace.
         Command::Raft(_)
@@ -138,9 +134,9 @@ fn question(command: &Command) -> Option<Question> {
         | Command::ApiToken(_)
         | Command::Console
         | Command::Cluster { command: ClusterCommand::Show | ClusterCommand::Set { .. } }
-        | Command::Cluster { command: ClusterCommand::Unset { .. } }
+        | Command::Cluster { command: ClusterCommand::Unset { .. } | ClusterCommand::Secure { .. } }
         | Command::Node(NodeCommand::List)
-        | Command::User { command: UserCommand::Add { .. } | UserCommand::List }
+        | Command::User { command: UserCommand::Add { .. } | UserCommand::Edit { .. } | UserCommand::List }
         | Command::User { command: UserCommand::Invite { .. } | UserCommand::SetPassword { .. } }
         | Command::Status(_)
         | Command::Diagnosis(_)
@@ -192,6 +188,10 @@ pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     ask(what, &text, yes)
 }
 
+fn ended(keep_tokens: bool) -> &'static str {
+    if keep_tokens { "sessions" } else { "sessions, API tokens and signed links" }
+}
+
 #[cfg(test)]
 mod tests {
     use clap::Parser;
@@ -208,7 +208,6 @@ mod tests {
             "node leave",
             "user delete anna",
             "user reset-password anna",
-            "cluster secure",
             "playlist delete night",
         ] {
             let parse =

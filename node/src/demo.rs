@@ -5,6 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::Context;
+use autoradio_admin::create_join_token;
+use autoradio_cluster::caller::Requester;
 use autoradio_demo::{
     DemoError,
     node::{DemoNode, address, http_address},
@@ -30,7 +33,7 @@ const START_EVERY: Duration = Duration::from_millis(250);
 /// A demo node, running or killed.
 pub(crate) struct InProcessNode {
     config: Config,
-    next_start: Start,
+    has_started: bool,
     running: Option<RunningNode>,
 }
 
@@ -46,6 +49,15 @@ impl Drop for InProcessNode {
     }
 }
 
+impl InProcessNode {
+    async fn invite(&self) -> anyhow::Result<Start> {
+        let raft = &self.running.as_ref().context("the first node is not running")?.node.context().raft;
+        let ttl_ms = u64::try_from(START_TIMEOUT.as_millis())? * 2;
+        let token = create_join_token(raft, &Requester::trusted("demo", ""), ttl_ms, false).await?.0;
+        Ok(Start::JoinByToken(self.config.peer_urls[0].clone(), token))
+    }
+}
+
 impl DemoNode for InProcessNode {
     fn new(index: usize, dir: &Path) -> Self {
         let (client, peer) = (address(index, 1), address(index, 2));
@@ -55,7 +67,7 @@ impl DemoNode for InProcessNode {
             given: Settings::new(),
             peer_listen: vec![peer],
             client_listen: vec![client],
-            peer_urls: vec![format!("http://{peer}")],
+            peer_urls: vec![format!("https://{peer}")],
             client_urls: vec![format!("http://{client}")],
             initial_cluster: Vec::new(),
             initial_cluster_state: ClusterState::New,
@@ -75,6 +87,7 @@ impl DemoNode for InProcessNode {
             public_ips: vec![[127, 0, 0, 1].into()],
             max_clients: 1_000,
             trusted_proxies: vec![],
+            trusted_networks: Vec::new(),
             places: ConnectionLimits::default(),
             bwlimit_mbit_per_s: 100,
             buffer_memory_mib: 512,
@@ -86,8 +99,7 @@ impl DemoNode for InProcessNode {
             reporting: Default::default(),
             client_tls: Default::default(),
         };
-        let next_start = if index == 0 { Start::Init } else { Start::Join(format!("http://{}", address(0, 2))) };
-        Self { config, next_start, running: None }
+        Self { config, has_started: false, running: None }
     }
 
     fn name(&self) -> &str {
@@ -123,10 +135,18 @@ impl DemoNode for InProcessNode {
     }
 
     /// Retries for a while, because a killed node releases its files and ports with a delay.
-    async fn start(&mut self) -> Result<(), DemoError> {
+    async fn start(&mut self, first: Option<&Self>) -> Result<(), DemoError> {
         if self.running.is_some() {
             return Ok(());
         }
+        let start = match first {
+            _ if self.has_started => Start::Existing,
+            None => Start::Init,
+            Some(first) => first
+                .invite()
+                .await
+                .map_err(|error| DemoError::Start { node: self.config.name.clone(), reason: error.to_string() })?,
+        };
         let began = Instant::now();
         loop {
             let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -135,11 +155,11 @@ impl DemoNode for InProcessNode {
                 .enable_all()
                 .build()
                 .map_err(DemoError::Runtime)?;
-            let starting = runtime.spawn(Node::start_as(self.config.clone(), self.next_start.clone()));
+            let starting = runtime.spawn(Node::start_as(self.config.clone(), start.clone()));
             let reason = match timeout(START_TIMEOUT, starting).await {
                 Ok(Ok(Ok(node))) => {
                     self.running = Some(RunningNode { runtime, node });
-                    self.next_start = Start::Existing;
+                    self.has_started = true;
                     return Ok(());
                 }
                 Ok(Ok(Err(error))) => error.to_string(),

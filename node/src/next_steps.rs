@@ -25,25 +25,20 @@ const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After `init`, requests a login link from the daemon at `admin_socket`, if that is given.
 pub(crate) async fn print(reply: &SetupReply, start: &Start, admin_socket: Option<&Path>) {
-    let SetupReply { already, cluster_id, node_id, role, took_ms, name, plain, .. } = reply;
+    let SetupReply { already, cluster_id, node_id, role, took_ms, name, .. } = reply;
     if *already {
         return print_output(format_args!("{name} is a member of cluster {cluster_id} already"));
     }
-    if matches!(start, Start::Join(_) | Start::JoinByToken(..)) {
+    if matches!(start, Start::JoinByToken(..)) {
         let (seconds, tenths) = (took_ms / 1_000, took_ms % 1_000 / 100);
         print_output(format_args!("joined in {seconds}.{tenths} s (cluster {cluster_id}, node {node_id}, {role})"));
         return print_output("Next: radioctl status");
     }
     print_output(format_args!("cluster {cluster_id} created; this node: {name} ({role})"));
-    if *plain {
-        let url = shell::quote(format_args!("http://{name}"));
-        print_output(format_args!("To add a server, run this on it: autoradio-node join {url}"));
-    } else {
-        print_output(format_args!(
-            "To add a server, run radioctl token create here, then run this on the other server: autoradio-node join {}",
-            shell::quote(name)
-        ));
-    }
+    print_output(format_args!(
+        "To add a server, run radioctl token create here, then run this on the other server: autoradio-node join {}",
+        shell::quote(name)
+    ));
     let Some(path) = admin_socket else { return print_output("For a link to the web console, run: radioctl console") };
     match timeout(CERTIFICATE_TIMEOUT, await_certificate(path)).await {
         Ok(Ok(())) => {}

@@ -167,15 +167,7 @@ async fn is_member_already(config: &Config) -> anyhow::Result<bool> {
     Ok(true)
 }
 
-/// Joins with a token, unless `host` is an `http://` URL.
 fn how_to_join(host: String, token_file: Option<&Path>) -> anyhow::Result<Start> {
-    if host.starts_with("http://") {
-        anyhow::ensure!(
-            token_file.is_none(),
-            "{host} is a plain HTTP address, but a join token needs TLS; use https://"
-        );
-        return Ok(Start::Join(host));
-    }
     let credentials = std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from);
     Ok(Start::JoinByToken(host, read_token(token_file, credentials)?))
 }
@@ -312,7 +304,6 @@ async fn call_daemon(path: &Path, start: &Start, given: &Settings) -> anyhow::Re
     let settings = given.iter().map(value).collect();
     let asked = async {
         match start {
-            Start::Join(host) => client.join(JoinRequest { host: host.clone(), token: String::new(), settings }).await,
             Start::JoinByToken(host, token) => {
                 client.join(JoinRequest { host: host.clone(), token: token.reveal(), settings }).await
             }

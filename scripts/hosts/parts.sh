@@ -57,8 +57,17 @@ part_install() {
     together 'apt-get purge autoradio-server && rm autoradio-server_*.deb && provision package' 1 2 3
     form_cluster
     await 2 'ps -o user:20= -C icecast2' '^autoradio$'
-    follow docs/getting-started.md 'Enable authentication'
+    closed_to_strangers
+    run 1 'radioctl auth enable'
     await 2 '! etcdctl get --prefix autoradio/' 'user name is empty'
+}
+
+closed_to_strangers() {
+    step "another account and another machine get nothing from ports 2379 and 2380"
+    run 2 '! setpriv --reuid nobody --regid nogroup --clear-groups etcdctl get --prefix autoradio/' 'needs a login'
+    run you '! curl -fsS --max-time 5 http://host1:2379/v2/members'
+    run you '! curl -sS --max-time 5 --http2-prior-knowledge http://host1:2380/'
+    run 1 'radioctl cluster secure' 'All 3 nodes now use TLS'
 }
 
 part_air() {
@@ -280,7 +289,7 @@ part_earlier() {
     await 3 'curl -fsS http://radio.example.com/stream.ogg.m3u' 'http://[^[:space:]]*/stream.ogg'
     hear "${BASH_REMATCH[0]}"
     await 3 'curl -fsSL http://host3/stream.ogg | head -c 4' OggS
-    follow docs/migrating/etcd.md 'Enable TLS between nodes'
+    closed_to_strangers
     all_healthy
     kill -- "-$encoder"
     run 1 'etcdctl member remove $(etcdctl member list | grep host3 | cut -d, -f1)' removed
@@ -330,7 +339,7 @@ beside_etcd() {
     run 2 'cp etcd /etc/default/etcd && systemctl start etcd'
     run 2 'provision package' 'etcd has port 2380'
     run 2 'systemctl disable --now etcd'
-    await 2 'radioctl node list' http://host2:2380
+    await 2 'radioctl node list' https://host2:2380
 }
 
 behind_nat() {

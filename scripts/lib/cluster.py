@@ -171,7 +171,7 @@ class Cluster:
         wait_until("all nodes are ready", self.is_whole)
 
     def form_without_tls(self) -> None:
-        """Starts all nodes at once with a fixed list of members. The cluster has no domain."""
+        """Starts all nodes with a fixed list of http:// URLs. They turn on TLS by themselves, and have no domain."""
         peers = {host: f"http://{self.address(host)}:2380" for host in self.hosts}
         for host, url in peers.items():
             self.options[host] |= {"listen-peer-urls": url, "initial-advertise-peer-urls": url}

@@ -2,9 +2,9 @@
 
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{
-    APPLY_MOUNTS_MAX, AlertSettings, AliasSettings, ApplyMountsRequest, DownloadSettings, MountSettings,
-    PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs, WantedDownload,
-    WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    APPLY_MOUNTS_MAX, AlertSettings, AliasSettings, ApplyMountsRequest, DjSettings, DownloadSettings, MountSettings,
+    PlaylistContent, ShowClear, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs,
+    WantedDownload, WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
@@ -190,18 +190,40 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
         Some(_) => return Err(Mistake::new("transcode", "transcode must be a table with the keys source and codec")),
         None => None,
     };
-    let dj = |name: &str, table| {
-        Ok(WantedDj { name: name.into(), settings: Some(settings::<_, false>(&table)?), ..WantedDj::default() })
+    let clear = take_lifted::<MountSettings>(&mut table);
+    let dj = |name: &str, mut table| {
+        let clear = take_lifted::<DjSettings>(&mut table);
+        Ok(WantedDj { name: name.into(), clear, settings: Some(settings::<_, false>(&table)?), ..WantedDj::default() })
     };
-    let show = |name: &str, table| Ok(ShowSettings { name: Some(name.into()), ..settings::<_, false>(&table)? });
+    let show = |name: &str, mut table| {
+        let clear = ShowClear { show: name.into(), settings: take_lifted::<ShowSettings>(&mut table) };
+        Ok((ShowSettings { name: Some(name.into()), ..settings::<_, false>(&table)? }, clear))
+    };
+    let shows = |all: Vec<_>| {
+        let (items, clear) = all.into_iter().unzip();
+        WantedShows { items, clear }
+    };
     Ok(WantedMount {
         name: name.into(),
         username: username.unwrap_or_default(),
         djs: named_tables(&mut table, "djs", dj)?.map(|items| WantedDjs { items }),
-        shows: named_tables(&mut table, "shows", show)?.map(|items| WantedShows { items }),
+        shows: named_tables(&mut table, "shows", show)?.map(shows),
         settings: has_settings.then_some(MountSettings { transcode, ..settings::<_, false>(&table)? }),
-        password: String::new(),
+        clear,
+        ..WantedMount::default()
     })
+}
+
+/// Takes the restrictions that the table lifts with an empty value.
+fn take_lifted<M: Settings>(table: &mut Table) -> Vec<String> {
+    let mut lifted = Vec::new();
+    table.retain(|key, value| {
+        let is_empty = value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty);
+        let name = autoradio_settings::restrictions::<M>().find(|name| is_empty && *name == key.replace('_', "-"));
+        lifted.extend(name.map(String::from));
+        name.is_none()
+    });
+    lifted
 }
 
 fn parse_playlist(name: &str, mut table: Table) -> Result<WantedPlaylist, Mistake> {

@@ -82,12 +82,12 @@ pub(crate) enum ClusterCommand {
         /// The setting's name, as shown by cluster show
         name: String,
     },
-    /// Enable TLS between the nodes of a cluster that was created without TLS; no downtime is needed
+    /// Wait until all nodes use TLS with each other, which they do by themselves
     Secure {
         /// How long to wait for all nodes to switch
         #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::parse_limit)]
         wait: Duration,
-        /// Do not ask for confirmation
+        /// Has no effect, because the command asks nothing
         #[arg(short, long)]
         yes: bool,
     },

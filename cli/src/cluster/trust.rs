@@ -156,8 +156,7 @@ impl Session {
         let mut last_progress = Vec::new();
         loop {
             let call = async |mut trust: Trust| trust.secure(SecureRequest {}).await;
-            let SecureReply { done, waiting_for, members, advice } =
-                self.call_trust(what, Effect::Changes, call).await?;
+            let SecureReply { done, waiting_for, members, advice } = self.call_trust(what, Effect::Reads, call).await?;
             let timed_out = Instant::now() >= deadline;
             if done || timed_out {
                 let text = || if done { secured(members) } else { timeout_message(&waiting_for, &advice, wait) };
@@ -199,8 +198,7 @@ fn secured(members: u32) -> String {
 
 fn timeout_message(waiting_for: &[String], advice: &[String], wait: Duration) -> String {
     let mut text = format!(
-        "Timed out after {} waiting for {}. Both plain and TLS connections are accepted for now; the switch completes \
-        automatically once every node uses TLS.\n",
+        "Timed out after {} waiting for {}. Until then, the nodes accept plain connections from their addresses.\n",
         duration::show(wait),
         sanitize::line(&waiting_for.join(", "))
     );

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use autoradio_proto::admin::{
-    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, InviteUserRequest, ListUsersRequest,
+    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, EditUserRequest, InviteUserRequest, ListUsersRequest,
     ResetUserPasswordRequest, SetAuthRequest, UserInfo, UserReply, people_client::PeopleClient,
 };
 use clap::Subcommand;
@@ -27,7 +27,7 @@ pub(crate) enum UserCommand {
         /// The user's role
         #[arg(long, value_parser = ["owner", "operator", "viewer"])]
         role: String,
-        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
+        /// An operator's mount, or the start of the paths of their mounts, such as /dj/; use / for all mounts
         #[arg(long, value_name = "PATH")]
         prefix: Option<String>,
     },
@@ -38,7 +38,7 @@ pub(crate) enum UserCommand {
         /// The role of a new user. An existing user needs none, and their password works until the link is used
         #[arg(long, value_parser = ["owner", "operator", "viewer"])]
         role: Option<String>,
-        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
+        /// An operator's mount, or the start of the paths of their mounts, such as /dj/; use / for all mounts
         #[arg(long, value_name = "PATH", requires = "role")]
         prefix: Option<String>,
     },
@@ -50,23 +50,40 @@ pub(crate) enum UserCommand {
         #[arg(long, value_name = "FILE")]
         password_from: Option<PathBuf>,
     },
+    /// Change a user's role, or an operator's mounts
+    Edit {
+        /// The user's name
+        name: String,
+        /// The role, which replaces all that the user has
+        #[arg(long, value_parser = ["owner", "operator", "viewer"], required_unless_present = "prefix")]
+        role: Option<String>,
+        /// An operator's mount, or the start of the paths of their mounts. Give all that they keep
+        #[arg(long, value_name = "PATH")]
+        prefix: Vec<String>,
+    },
     /// List all users
     List,
-    /// Delete a user, and list the API tokens and passwords that they made
+    /// Delete a user with their API tokens and signed links, and list the passwords that they made
     Delete {
         /// The user's name
         name: String,
-        /// Also revoke the API tokens that they made
+        /// Keep the API tokens and signed links that they made
         #[arg(long)]
+        keep_tokens: bool,
+        /// Revoke those, which is the default
+        #[arg(long, conflicts_with = "keep_tokens")]
         revoke_tokens: bool,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Generate a new password for a user (shown only once)
+    /// Generate a new password for a user (shown only once), and end their API tokens and signed links
     ResetPassword {
         /// The user's name
         name: String,
+        /// Keep the API tokens and signed links that they made
+        #[arg(long)]
+        keep_tokens: bool,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -76,9 +93,9 @@ pub(crate) enum UserCommand {
 /// Subcommands of `auth`.
 #[derive(Clone, Copy, Debug, Subcommand)]
 pub(crate) enum AuthCommand {
-    /// Require all clients, including etcdctl, to log in; the admin socket is not affected
+    /// Require a login on port 2379 from administrators and trusted networks too; the admin socket is not affected
     Enable,
-    /// Turn authentication off, which gives full access to anyone who can reach the client port
+    /// Let the nodes' administrators and trusted networks use port 2379 without a login again
     Disable,
 }
 
@@ -105,7 +122,7 @@ struct OneUser {
 #[derive(Debug, Serialize)]
 struct Users {
     users: Vec<User>,
-    /// Whether clients on port 2379 must authenticate.
+    /// Whether administrators and trusted networks must log in on port 2379 too.
     auth_enabled: bool,
 }
 
@@ -171,6 +188,16 @@ impl Session {
                 self.invite(InviteUserRequest { name: name.clone(), role, prefix }).await
             }
             UserCommand::SetPassword { name, password_from } => self.set_password(name, password_from.as_deref()).await,
+            UserCommand::Edit { name, role, prefix } => {
+                let role = role.clone().unwrap_or_else(|| "operator".into());
+                let request = EditUserRequest { name: name.clone(), role, prefixes: prefix.clone() };
+                let call = async |mut people: People| people.edit_user(request).await;
+                let what = format!("user edit {name}");
+                let user = self.call(&what, Effect::Changes, call).await?.user;
+                let user = user.ok_or(CliError::Incomplete { what, lacks: "the user" })?;
+                Ok(self
+                    .format_outcome(|| render::edited_user(&user), || OneUser { user: User::new(user.clone(), None) }))
+            }
             UserCommand::List => {
                 let call = async |mut people: People| people.list_users(ListUsersRequest {}).await;
                 let reply = self.call("user list", Effect::Reads, call).await?;
@@ -178,17 +205,18 @@ impl Session {
                     users: reply.users.iter().cloned().map(|user| User::new(user, None)).collect(),
                     auth_enabled: reply.enabled,
                 };
-                Ok(self.format_outcome(|| render::users(&reply.users, reply.enabled, self.style), to_json))
+                Ok(self.format_outcome(|| render::users(&reply.users, self.style), to_json))
             }
-            UserCommand::Delete { name, revoke_tokens, .. } => {
-                let request = DeleteUserRequest { name: name.clone(), revoke_tokens: *revoke_tokens, dry_run: false };
+            UserCommand::Delete { name, keep_tokens, .. } => {
+                let request = DeleteUserRequest { name: name.clone(), keep_tokens: *keep_tokens, dry_run: false };
                 let call = async |mut people: People| people.delete_user(request).await;
                 let grants = self.call(&format!("user delete {name}"), Effect::Changes, call).await?.grants;
                 let to_json = || serde_json::json!({"deleted": name, "grants": grants});
                 Ok(self.format_outcome(|| render::deleted_user(name, &grants), to_json))
             }
-            UserCommand::ResetPassword { name, .. } => {
-                let request = ResetUserPasswordRequest { name: name.clone() };
+            UserCommand::ResetPassword { name, keep_tokens, .. } => {
+                let request =
+                    ResetUserPasswordRequest { name: name.clone(), keep_tokens: *keep_tokens, ..Default::default() };
                 let call = async |mut people: People| people.reset_user_password(request).await;
                 let what = format!("user reset-password {name}");
                 let reply = self.call(&what, Effect::Changes, call).await?;
@@ -207,7 +235,7 @@ impl Session {
                 "Authentication is enabled. Clients on port 2379 must log in: radioctl --user NAME, etcdctl --user NAME:PASSWORD.\n\
                 The admin socket is not affected. To add a user: radioctl user add NAME --role owner|operator|viewer\n"
             } else {
-                "Authentication is disabled. Anyone who can reach port 2379 has full access.\n"
+                "Authentication is disabled. The nodes' administrators and trusted networks need no login on port 2379.\n"
             }
         };
         Ok(self.format_outcome(|| to_text().into(), || Auth { auth_enabled: enabled }))

@@ -5,14 +5,13 @@ use std::{
     process::{Command, Stdio},
 };
 
-const DESTRUCTIVE: [&str; 10] = [
+const DESTRUCTIVE: [&str; 9] = [
     "delete-mount /x.mp3",
     "reset-password /x.mp3",
     "user delete anna",
     "user reset-password anna",
     "node remove host3",
     "node leave",
-    "cluster secure",
     "dj delete /x.mp3 anna",
     "source kick /x.mp3",
     "delete-file night.flac",

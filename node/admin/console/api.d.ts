@@ -2,7 +2,7 @@
 declare namespace Api {
   type AccountWithPassword = { name: string; password: string };
   type AcmeInfo = { delegation: string; delegation_reason: string; directory: string; failures: number; is_requested: boolean; next_attempt_s: number; next_poll_s: number; problem: string; renewal_s: number; request_id: number; serial: string; window_end_s: number; window_error: string; window_explanation_url: string; window_start_s: number };
-  type Advice = { action: "show_status" | "run_doctor" | "list_nodes" | "add_node" | "remove_node" | "list_mounts" | "show_mount" | "edit_mount" | "create_transcoding_mount" | "edit_transcoding_mount" | "list_djs" | "list_listener_accounts" | "add_listener_account" | "list_shows" | "edit_show" | "list_episodes" | "list_show_uploads" | "list_tracks" | "add_tracks" | "list_missing_audio" | "list_unfinished_uploads" | "list_playlists" | "create_playlist" | "edit_playlist" | "show_queue" | "show_programme" | "show_history" | "list_downloads" | "edit_download" | "list_files" | "upload_file" | "list_recordings" | "empty_bin" | "list_backups" | "reset_backup" | "set_cluster_setting" | "show_certificate" | "list_alerts" | "list_hooks" | "list_users" | "enable_auth" | "disable_auth" | "list_api_tokens" | "revoke_api_token"; command: string; mount: string | null; setting: string | null };
+  type Advice = { action: "show_status" | "run_doctor" | "list_nodes" | "add_node" | "remove_node" | "list_mounts" | "show_mount" | "edit_mount" | "create_transcoding_mount" | "edit_transcoding_mount" | "list_djs" | "list_listener_accounts" | "add_listener_account" | "list_shows" | "edit_show" | "list_episodes" | "list_show_uploads" | "list_tracks" | "add_tracks" | "list_missing_audio" | "list_unfinished_uploads" | "list_playlists" | "create_playlist" | "edit_playlist" | "show_queue" | "show_programme" | "show_history" | "list_downloads" | "edit_download" | "list_files" | "upload_file" | "list_recordings" | "empty_bin" | "list_backups" | "reset_backup" | "set_cluster_setting" | "show_certificate" | "list_alerts" | "list_hooks" | "list_users" | "disable_auth" | "list_api_tokens" | "revoke_api_token"; command: string; mount: string | null; setting: string | null };
   type AirTime = { fallback_ms: number; from_ms: number; idle_ms: number; month: string; on_air_ms: number; on_air_share: number | null; outage_ms: number; outages: number; unknown_ms: number; until_ms: number };
   type AlertInfo = { channel: string; conditions: Array<string>; delay_s: number | null; etag: string; every_s: number | null; from: string | null; id: number; incidents: Array<IncidentInfo>; last_delivery: DeliveryInfo | null; mounts: Array<string>; settings: NewAlert | null; to: Array<string>; url: string };
   type AliasInfo = { address: string; kind: string; mount: string; problem: string; show: string };
@@ -25,7 +25,7 @@ declare namespace Api {
   type Dj = DjInfo & { etag: string; mount: string };
   type DjInfo = { from_ms: number | null; may_send: boolean; name: string; on_air: boolean; priority: number; settings: DjSettings | null; shows: Array<string>; slots: Array<string>; until_ms: number | null };
   type DjPeriod = { from_ms: number; until_ms: number | null };
-  type DjSettings = { from_ms: number | null; library: boolean | null; priority: number | null; slots: Array<string>; until_ms: number | null };
+  type DjSettings = { any_time: boolean | null; from_ms: number | null; library: boolean | null; priority: number | null; slots: Array<string>; until_ms: number | null };
   type DjStatus = { broadcasts: Array<BroadcastInfo>; codec: string; listen_urls: Array<string>; listeners: number; may_connect: boolean; may_send: boolean; may_use_library: boolean; mount: string; name: string; next_slots: Array<DjPeriod>; node_url: string; now_ms: number; on_air: boolean; rtmp_urls: Array<string>; slots: Array<string>; stream_name: string; timezone: string; title: string };
   type DjWithPassword = { dj: Dj; password: string };
   type Domain = { domain: string; findings: Array<Finding>; https_url: string | null; records: Array<DomainRecord> };
@@ -230,10 +230,10 @@ declare namespace Api {
     "DELETE mounts/{}/accounts/{}": { query: {}; body: undefined; reply: null };
     "GET mounts/{}/broadcasts": { query: {from?: string; days?: number}; body: undefined; reply: Broadcasts };
     "GET mounts/{}/djs": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_Dj };
-    "POST mounts/{}/djs": { query: {}; body: { from_ms?: number | null; library?: boolean | null; name: string; priority?: number | null; slots?: Array<string>; until_ms?: number | null }; reply: DjWithPassword };
+    "POST mounts/{}/djs": { query: {}; body: { any_time?: boolean | null; from_ms?: number | null; library?: boolean | null; name: string; priority?: number | null; slots?: Array<string>; until_ms?: number | null }; reply: DjWithPassword };
     "DELETE mounts/{}/djs/{}": { query: {}; body: undefined; reply: null };
     "GET mounts/{}/djs/{}": { query: {}; body: undefined; reply: Dj };
-    "PATCH mounts/{}/djs/{}": { query: {}; body: { clear?: Array<string>; from_ms?: number | null; library?: boolean | null; priority?: number | null; slots?: Array<string>; until_ms?: number | null }; reply: Dj };
+    "PATCH mounts/{}/djs/{}": { query: {}; body: { any_time?: boolean | null; clear?: Array<string>; from_ms?: number | null; library?: boolean | null; priority?: number | null; slots?: Array<string>; until_ms?: number | null }; reply: Dj };
     "POST mounts/{}/djs/{}/invitation": { query: {}; body: undefined; reply: InviteUserReply };
     "POST mounts/{}/djs/{}/password": { query: {}; body: undefined; reply: DjWithPassword };
     "POST mounts/{}/links": { query: {}; body: { valid_s: number }; reply: SignedLink };
@@ -319,7 +319,8 @@ declare namespace Api {
     "GET users": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_UserInfo };
     "POST users": { query: {}; body: { name: string; prefix?: string | null; role: string }; reply: UserWithPassword };
     "DELETE users/{}": { query: {revoke_tokens?: boolean}; body: undefined; reply: null };
+    "PATCH users/{}": { query: {}; body: { prefixes?: Array<string>; role: string }; reply: UserInfo };
     "GET users/{}/grants": { query: {}; body: undefined; reply: Grants };
-    "POST users/{}/password": { query: {}; body: undefined; reply: UserWithPassword };
+    "POST users/{}/password": { query: {revoke_tokens?: boolean}; body: undefined; reply: UserWithPassword };
   }
 }

@@ -36,8 +36,8 @@ pub trait DemoNode {
     /// The names of the nodes, in the order in which they take over a mount's playlists while all are healthy.
     fn playout_order(&self, mount: &MountName) -> Vec<String>;
 
-    /// Starts the node, unless it is running. At their first start, node 0 creates the cluster and the others join it.
-    fn start(&mut self) -> impl Future<Output = Result<(), DemoError>>;
+    /// Starts the node, unless it is running. At their first start, node 0 creates the cluster, and the others join `first`.
+    fn start(&mut self, first: Option<&Self>) -> impl Future<Output = Result<(), DemoError>>;
 
     /// Stops the node abruptly, like `kill -9`: all its tasks stop and no peer is notified.
     fn kill(&mut self);

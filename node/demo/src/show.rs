@@ -244,8 +244,10 @@ impl<N: DemoNode> Demo<N> {
     }
 
     async fn start_nodes(&mut self) -> Result<(), DemoError> {
-        for member in &mut self.members {
-            member.start().await?;
+        let Some((first, others)) = self.members.split_first_mut() else { return Ok(()) };
+        first.start(None).await?;
+        for member in others {
+            member.start(Some(first)).await?;
         }
         Ok(())
     }

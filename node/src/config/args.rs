@@ -30,8 +30,7 @@ pub enum CliCommand {
     Init(Options),
     /// Join the cluster that HOST is a member of.
     Join {
-        /// Peer address of any member, as host or host:port (default port 2380). Use http://host:port for a cluster
-        /// without TLS.
+        /// Peer address of any member, as host or host:port (default port 2380).
         host: String,
         /// File with the join token, or `-` for standard input [default: the systemd credential join-token, or a
         /// prompt].
@@ -164,8 +163,8 @@ pub struct Options {
     /// repeated [default: http://127.0.0.1:2379].
     #[arg(long, value_delimiter = ',')]
     pub listen_client_urls: Vec<String>,
-    /// Peer URLs advertised to the other nodes. The default URL uses http:// instead if the URLs in --initial-cluster
-    /// use http:// [default: https://PEER-IP:2380].
+    /// Peer URLs advertised to the other nodes. The nodes use TLS whichever scheme these have
+    /// [default: https://PEER-IP:2380].
     #[arg(long, value_delimiter = ',')]
     pub initial_advertise_peer_urls: Vec<String>,
     /// Client URLs advertised to clients [default: --listen-client-urls].
@@ -232,7 +231,11 @@ pub struct Options {
     pub buffer_memory: Option<u32>,
     /// Addresses or networks of proxies whose X-Forwarded-*, Forwarded and PROXY headers are trusted.
     #[arg(long, value_delimiter = ',')]
-    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
+    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedNetwork>,
+    /// Addresses or networks whose programs may use the client port (2379) without a login. They get all rights, unless
+    /// authentication is enabled.
+    #[arg(long, value_delimiter = ',')]
+    pub trusted_networks: Vec<autoradio_icy::forwarded::TrustedNetwork>,
     /// How listeners are balanced across nodes. Cluster-wide.
     #[arg(long)]
     pub lb_policy: Option<String>,

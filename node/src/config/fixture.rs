@@ -32,6 +32,7 @@ pub(crate) fn config() -> Config {
         public_ips: Vec::new(),
         max_clients: 1_000,
         trusted_proxies: vec![],
+        trusted_networks: Vec::new(),
         places: Default::default(),
         bwlimit_mbit_per_s: 100,
         buffer_memory_mib: 512,

@@ -117,7 +117,9 @@ pub struct Config {
     /// Maximum number of listeners, reduced if the system allows too few open files.
     pub max_clients: u32,
     /// Proxies whose forwarding headers are trusted.
-    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedProxy>,
+    pub trusted_proxies: Vec<autoradio_icy::forwarded::TrustedNetwork>,
+    /// Networks that need no login on the client port.
+    pub trusted_networks: Vec<autoradio_icy::forwarded::TrustedNetwork>,
     /// Connection limits for each kind of connection.
     pub places: ConnectionLimits,
     /// Bandwidth in Mbit/s.

@@ -93,6 +93,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
         public_ips,
         max_clients: places.listeners,
         trusted_proxies: options.trusted_proxies.clone(),
+        trusted_networks: options.trusted_networks.clone(),
         places,
         bwlimit_mbit_per_s: bandwidth.value,
         buffer_memory_mib: facts.capacity.buffer_memory_mib(options),

@@ -8,9 +8,11 @@ use autoradio_etcd::{
     self as etcd,
     server::{
         Limits, Listener, Port,
+        admission::{self, Admission},
         request_filter::{self, Names, unknown},
     },
 };
+use autoradio_icy::forwarded::is_trusted;
 use axum::{
     Json, Router,
     extract::State,
@@ -48,6 +50,9 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let grpc = grpc.layer(from_fn(request_filter::only_grpc));
     let names = Names { own: cluster_tls::hosts(&context.config, None).into(), view: context.view.clone() };
     let router = plain.merge(gateway).merge(grpc).merge(v2).fallback(unknown);
+    let networks = context.config.trusted_networks.clone();
+    let admission = Admission { raft: context.raft.clone(), is_trusted: Arc::new(move |ip| is_trusted(&networks, ip)) };
+    let router = router.layer(from_fn_with_state(admission, admission::admit));
     let router = router.layer(from_fn_with_state(names, request_filter::refuse_pages));
     let lasting = &context.supervisor;
     lasting.supervise("leader change counter", context.etcd.clone(), |context, _| {
@@ -60,7 +65,6 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     };
     let port = Port::new(router, Limits::with_connections(context.config.places.clients), context.stop.clone());
     for listener in listeners.plain {
-        warn_if_open(&listener);
         serve(&port, Listener::Tcp(listener));
     }
     let Some(follower) = listeners.follower else {
@@ -94,19 +98,6 @@ impl Listeners {
             }
         };
         Ok(Self { plain: bind(&config.client_listen).await?, tls: bind(&config.client_tls.listen).await?, follower })
-    }
-}
-
-/// Warns about a non-loopback port without TLS. Anyone who can reach it can change the cluster and read the traffic.
-fn warn_if_open(listener: &TcpListener) {
-    if let Ok(at) = listener.local_addr()
-        && !at.ip().is_loopback()
-    {
-        tracing::warn!(
-            "--listen-client-urls serves clients on {at} without TLS: anyone who can reach that address can \
-             change the cluster; use https:// with --cert-file, --key-file and --trusted-ca-file, or listen on \
-             127.0.0.1 only"
-        );
     }
 }
 

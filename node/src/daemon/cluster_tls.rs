@@ -77,10 +77,7 @@ impl ClusterTlsServer {
             let ca = context.raft.peers().keyring().credentials().map(|now| now.ca().clone());
             if ca.is_none() && !warned {
                 warned = true;
-                tracing::warn!(
-                    "cannot serve https:// clients yet: --cert-file is not set and the cluster has no CA (create one with: \
-                     radioctl cluster secure)"
-                );
+                tracing::info!("https:// clients wait until the cluster has its CA");
             }
             let now_ms = context.raft.clock().now_ms();
             if ca.is_some_and(|ca| is_due(self.in_use.as_ref(), &ca, &hosts, now_ms / 1_000)) {

@@ -2,10 +2,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use autoradio_cluster::{
-    membership::JoinError,
-    tls::TlsError,
-};
+use autoradio_cluster::{membership::JoinError, tls::TlsError};
 use autoradio_machine::hex_id;
 use autoradio_store::{ConsensusError, StoreError};
 

@@ -221,8 +221,8 @@ impl Daemon {
         let Some(node) = slot.take_if(|node| is_it(node)) else { return };
         self.publish(Err(NoNode::Stopping));
         node.stop().await;
-        let config = self.config();
-        let kept = tokio::task::spawn_blocking(move || removed::put_aside(&config, "removed")).await;
+        let (config, cluster_id) = (self.config(), context.raft.cluster_id());
+        let kept = tokio::task::spawn_blocking(move || removed::erase(&config, cluster_id)).await;
         self.publish(Err(NoNode::NotMember));
         removed::report(context, &kept.unwrap_or_else(|error| Err(std::io::Error::other(error))));
     }
@@ -368,6 +368,5 @@ fn reply(context: &Context, already: bool, began: Instant) -> SetupReply {
         took_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
         warnings: [context.config.detected.notes.clone(), differing].concat(),
         name: context.config.name.clone(),
-        plain: context.config.peer_urls.iter().any(|url| url.starts_with("http://")),
     }
 }

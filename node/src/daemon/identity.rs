@@ -6,7 +6,6 @@ use autoradio_cluster::{
     membership::{self, JoinError, JoinOutcome},
     trust::{self, Authority, CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, PeerName, TrustError},
 };
-use autoradio_proto::peer::JoinReply;
 use autoradio_store::{Consensus, Identity, StoreError};
 use rcgen::KeyPair;
 use tokio::{task::JoinSet, time::Instant};
@@ -100,23 +99,22 @@ pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity,
 async fn make(config: &Config, start: &Start) -> Result<Bootstrap, StartError> {
     match start {
         Start::Init => alone(config),
-        Start::Join(host) => join(config, vec![peer_url(host)], false).await,
         Start::JoinByToken(host, token) => join_by_token(config, &peer_url(host), token).await,
         Start::Existing => listed(config).await,
     }
 }
 
 pub(super) fn alone(config: &Config) -> Result<Bootstrap, StartError> {
-    let bootstrap = Bootstrap::alone(trust::random()?, &config.name, &own_url(config));
-    if own_url(config).starts_with("https://") {
-        let now_s = trust::now_ms() / 1_000;
-        let authority = Authority::create(bootstrap.identity.cluster_id)?;
-        let key = new_key()?;
-        let name = PeerName::from(&bootstrap.identity);
-        let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)?;
-        let credentials = Credentials::new(&key, issued, authority.certificate().clone())?;
-        Keyring::initialise(&config.data_dir, &credentials, Some(&authority))?;
-    }
+    let url = config.peer_urls.first().map(|url| peer_url(url)).unwrap_or_default();
+    with_new_ca(config, Bootstrap::alone(trust::random()?, &config.name, &url))
+}
+
+fn with_new_ca(config: &Config, bootstrap: Bootstrap) -> Result<Bootstrap, StartError> {
+    let authority = Authority::create(bootstrap.identity.cluster_id)?;
+    let (key, name) = (new_key()?, PeerName::from(&bootstrap.identity));
+    let issued = authority.issue(name, key.public_key_raw(), trust::now_ms() / 1_000, CERTIFICATE_LIFETIME)?;
+    let credentials = Credentials::new(&key, issued, authority.certificate().clone())?;
+    Keyring::initialise(&config.data_dir, &credentials, Some(&authority))?;
     Ok(bootstrap)
 }
 
@@ -124,10 +122,6 @@ fn new_key() -> Result<KeyPair, TrustError> {
     let failed =
         |error: rcgen::Error| TrustError::Crypto { what: "generating this node's key", reason: error.to_string() };
     autoradio_cluster::trust::generate_key().map_err(failed)
-}
-
-fn own_url(config: &Config) -> String {
-    config.peer_urls.first().cloned().unwrap_or_default()
 }
 
 /// Bootstraps from `--initial-cluster`. If no listed member belongs to a running cluster, this node creates the
@@ -143,30 +137,39 @@ async fn listed(config: &Config) -> Result<Bootstrap, StartError> {
     let existing = config.initial_cluster_state == ClusterState::Existing
         || config.initial_cluster.iter().any(|(name, _)| name.is_empty());
     if existing {
-        return join(config, others, true).await;
+        return join_as_announced(config, &others).await;
     }
     if let Some(bootstrap) = join_running_cluster(config, &others).await? {
         return Ok(bootstrap);
     }
+    let bootstrap = Bootstrap::listed(&config.initial_cluster_token, &config.initial_cluster, &config.name);
+    let bootstrap = bootstrap.ok_or_else(|| StartError::NotListed { name: config.name.clone() })?;
+    if super::removed::has_left(config, bootstrap.identity.cluster_id) {
+        return Err(StartError::NotInitialised);
+    }
+    if bootstrap.members.len() == 1 {
+        return with_new_ca(config, bootstrap);
+    }
     if config.initial_cluster.iter().any(|(_, url)| url.starts_with("https://")) {
         return Err(StartError::ListedTls);
     }
-    Bootstrap::listed(&config.initial_cluster_token, &config.initial_cluster, &config.name)
-        .ok_or_else(|| StartError::NotListed { name: config.name.clone() })
+    // The first leader creates the CA.
+    Ok(bootstrap)
 }
 
 /// Joins the cluster that the other listed members are already running. Returns `None` if this node must create the
 /// cluster. Each attempt probes the members again, because their data may be wiped at any time. Members without data
 /// would wait for this node to create the cluster with them.
 async fn join_running_cluster(config: &Config, others: &[String]) -> Result<Option<Bootstrap>, StartError> {
-    let applicant = applicant(config, true);
+    let applicant = applicant(config);
     let began = Instant::now();
     let (mut retry, mut quiet_since) = (JoinRetry::new(JOIN_TIMEOUT), None);
     loop {
         if any_is_running(others).await {
             quiet_since = None;
-            match request_join(others, &applicant).await {
-                Ok(reply) => return Ok(Some(from_reply(reply))),
+            let key = Keyring::joining_key(&config.data_dir)?;
+            match request_join(others, &applicant, &key).await {
+                Ok(outcome) => return joined(config, &key, outcome).map(Some),
                 Err(error) if error.is_retryable() => retry.record_error(&error),
                 Err(error @ JoinError::Conflict { .. }) if began.elapsed() < FORMER_MEMBER_TIMEOUT => {
                     retry.record_error(&error)
@@ -201,32 +204,28 @@ async fn any_is_running(urls: &[String]) -> bool {
 }
 
 /// Retries the members at `urls` until one accepts or permanently rejects this node.
-async fn join(config: &Config, urls: Vec<String>, must_be_added: bool) -> Result<Bootstrap, StartError> {
-    let applicant = applicant(config, must_be_added);
+async fn join_as_announced(config: &Config, urls: &[String]) -> Result<Bootstrap, StartError> {
+    let (applicant, key) = (applicant(config), Keyring::joining_key(&config.data_dir)?);
     let mut retry = JoinRetry::new(JOIN_TIMEOUT);
     loop {
-        match request_join(&urls, &applicant).await {
-            Ok(reply) => return Ok(from_reply(reply)),
+        match request_join(urls, &applicant, &key).await {
+            Ok(outcome) => return joined(config, &key, outcome),
             Err(error) if error.is_retryable() => retry.record_error(&error),
             Err(error) => return Err(error.into()),
         }
-        retry.wait(&urls).await?;
+        retry.wait(urls).await?;
     }
 }
 
 /// Joins with a token, retrying until the member at `url` accepts or permanently rejects this node.
 async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<Bootstrap, StartError> {
-    let applicant = applicant(config, false);
+    let applicant = applicant(config);
     // All attempts use the same key. The first attempt consumes the token, and a retry is accepted only with that key.
     let key = Keyring::joining_key(&config.data_dir)?;
     let mut retry = JoinRetry::new(JOIN_TIMEOUT);
     loop {
         match membership::join_by_token(url, &applicant, token, &key).await {
-            Ok(JoinOutcome { reply, issued, ca }) => {
-                let bootstrap = from_reply(reply);
-                Keyring::initialise(&config.data_dir, &Credentials::new(&key, issued, ca)?, None)?;
-                return Ok(bootstrap);
-            }
+            Ok(outcome) => return joined(config, &key, outcome),
             Err(error) if error.is_retryable() => retry.record_error(&error),
             Err(error) => return Err(error.into()),
         }
@@ -234,26 +233,27 @@ async fn join_by_token(config: &Config, url: &str, token: &JoinToken) -> Result<
     }
 }
 
-fn from_reply(reply: JoinReply) -> Bootstrap {
+fn joined(config: &Config, key: &KeyPair, outcome: JoinOutcome) -> Result<Bootstrap, StartError> {
+    let JoinOutcome { reply, issued, ca } = outcome;
+    Keyring::initialise(&config.data_dir, &Credentials::new(key, issued, ca)?, None)?;
     let members = reply.members.into_iter().map(|member| FirstMember {
         id: member.node_id,
         name: member.name,
         peer_url: member.peer_url,
     });
     let identity = Identity { cluster_id: reply.cluster_id, node_id: reply.node_id };
-    Bootstrap { identity, founder: false, members: members.collect() }
+    Ok(Bootstrap { identity, founder: false, members: members.collect() })
 }
 
-/// Turns `host`, `host:port` or a URL into a peer URL. The defaults are `https` and port 2380.
+/// Turns `host`, `host:port` or a URL into a peer URL with `https`. The default port is 2380.
 pub(super) fn peer_url(host: &str) -> String {
-    let (scheme, bare) = host.split_once("://").unwrap_or(("https", host));
-    let bare = bare.trim_end_matches('/');
+    let bare = host.split_once("://").map_or(host, |(_, rest)| rest).trim_end_matches('/');
     let bare = match bare.parse::<std::net::Ipv6Addr>() {
         Ok(ip) => format!("[{ip}]"),
         Err(_) => bare.to_owned(),
     };
     let has_port = bare.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok()) && !bare.ends_with(']');
-    if has_port { format!("{scheme}://{bare}") } else { format!("{scheme}://{bare}:2380") }
+    if has_port { format!("https://{bare}") } else { format!("https://{bare}:2380") }
 }
 
 /// The peer URLs known at bootstrap.
@@ -270,7 +270,7 @@ mod tests {
         for (host, url) in [
             ("host1", "https://host1:2380"),
             ("host1:1234", "https://host1:1234"),
-            ("http://host1:2380/", "http://host1:2380"),
+            ("http://host1:2380/", "https://host1:2380"),
             ("https://host1", "https://host1:2380"),
             ("10.0.0.1", "https://10.0.0.1:2380"),
             ("fd00::1", "https://[fd00::1]:2380"),

@@ -2,22 +2,26 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::membership::{self, Applicant, JoinError};
-use autoradio_proto::peer::JoinReply;
+use autoradio_cluster::membership::{self, Applicant, JoinError, JoinOutcome};
 use autoradio_runtime::backoff::Backoff;
+use rcgen::KeyPair;
 use tokio::time::Instant;
 
-use super::StartError;
+use super::{StartError, identity::peer_url};
 use crate::config::Config;
 
 /// Initial and maximum delay between attempts.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(3));
 
 /// Tries each URL until a member accepts or permanently rejects this node. If no member does, returns the last error.
-pub(super) async fn request_join(urls: &[String], applicant: &Applicant) -> Result<JoinReply, JoinError> {
+pub(super) async fn request_join(
+    urls: &[String],
+    applicant: &Applicant,
+    key: &KeyPair,
+) -> Result<JoinOutcome, JoinError> {
     let mut last = JoinError::Unreachable { url: "any member".into(), reason: "no other members are listed".into() };
     for url in urls {
-        match membership::request_join(url, applicant).await {
+        match membership::enrol(url, applicant, key).await {
             Err(error) if error.is_retryable() => last = error,
             asked => return asked,
         }
@@ -25,8 +29,8 @@ pub(super) async fn request_join(urls: &[String], applicant: &Applicant) -> Resu
     Err(last)
 }
 
-pub(super) fn applicant(config: &Config, must_be_added: bool) -> Applicant {
-    Applicant { name: config.name.clone(), peer_urls: config.peer_urls.clone(), must_be_added }
+pub(super) fn applicant(config: &Config) -> Applicant {
+    Applicant { name: config.name.clone(), peer_urls: config.peer_urls.iter().map(|url| peer_url(url)).collect() }
 }
 
 /// Retry state of a join: the deadline, the backoff and the last error. An error is logged only when it changes.

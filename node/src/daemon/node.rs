@@ -6,7 +6,7 @@ use autoradio_cluster::{
     membership::ProcessInstance,
     peer::{Loads, Peers},
     raft::{self, CatalogObserver, ClaimTable, PeerTransport, RaftHandle},
-    trust::{JoinToken, Keyring, TlsMode},
+    trust::{JoinToken, Keyring},
     view::{self, ViewHandle},
 };
 use autoradio_etcd::WatchHub;
@@ -27,7 +27,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     Bootstrap, StartError, client_port, core_tasks::CoreTasks, data_owner, fd_store, identity, old_peers, ports, ready,
-    recover, startup, wrong_cluster,
+    recover, removed, startup, wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -38,10 +38,6 @@ const SNAPSHOT_EVERY_ENTRIES: u64 = 5_000;
 const SNAPSHOTS_APART_ENTRIES: u64 = 2_500;
 /// The number of log entries before a snapshot that are kept for lagging followers (raft-store's default).
 const KEEP_ENTRIES: u64 = 2_000;
-
-/// The warning that a node without TLS logs at every start.
-const NO_TLS_WARNING: &str = "connections between the nodes of this cluster are not encrypted or authenticated: anyone who can \
-reach port 2380 controls the cluster. Switch to TLS without downtime: radioctl cluster secure";
 
 // The shutdown timeouts below add up to 10 of the 15 seconds that the watchdog allows.
 
@@ -69,8 +65,6 @@ pub enum Start {
     Existing,
     /// Create a new cluster.
     Init,
-    /// Join this host's cluster, without TLS.
-    Join(String),
     /// Join the cluster that the given host belongs to, using a join token.
     JoinByToken(String, JoinToken),
 }
@@ -98,6 +92,8 @@ impl Node {
     /// # Errors
     /// [`StartError`]; `AlreadyMember` if `start` creates or joins a cluster but an identity exists.
     pub async fn start_as(config: Config, start: Start) -> Result<Self, StartError> {
+        removed::finish_erasing(&config)
+            .map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
         recover::finish(&config).await?;
         // A daemon that only waits for `init` or `join` needs no ports, so a port conflict must not stop it.
         if start == Start::Existing && config.initial_cluster.is_empty() && identity::on_disk(&config)?.is_none() {
@@ -220,9 +216,6 @@ impl Core {
         let observer = CatalogObserver::new(claims.clone(), vec![watch_hub.clone()]);
         let first = identity::first_urls(found.bootstrap.as_ref());
         let keyring = Keyring::open(&config.data_dir, &found.identity)?;
-        if keyring.tls_mode() == TlsMode::Plain {
-            tracing::warn!("{NO_TLS_WARNING}");
-        }
         let peers = Peers::new(found.identity.clone(), keyring, first, claims.watch_catalog());
         let transport = Arc::new(PeerTransport::new(peers.clone()));
         let options = Options {

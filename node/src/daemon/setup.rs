@@ -62,9 +62,6 @@ impl Setup for SetupService {
             return Err(Status::invalid_argument("give the host of a cluster member: autoradio-node join HOST"));
         }
         let host = host.trim().to_owned();
-        if token.is_empty() {
-            return self.set_up(Start::Join(host), settings).await;
-        }
         let token: JoinToken =
             token.parse().map_err(|error: TokenError| Status::invalid_argument(error.to_string()))?;
         self.set_up(Start::JoinByToken(host, token), settings).await

@@ -7,15 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_runtime::input;
+use autoradio_runtime::accounts;
 use hyper_util::rt::TokioIo;
 use tokio::net::{UnixListener, UnixStream};
 use tonic::transport::{Channel, Endpoint};
 
 use super::StartError;
 
-/// Members of this group may administer the cluster, if the group exists.
-const GROUP: &str = "autoradio-admin";
 /// Socket mode that gives access to the owner and the group.
 const MODE: u32 = 0o660;
 /// Socket mode that gives access to the owner only.
@@ -72,7 +70,7 @@ pub(super) async fn bind(path: &Path) -> Result<(UnixListener, OwnSocket), Start
     remove(path);
     let listener = UnixListener::bind(path).map_err(|error| socket_error(path, error.to_string()))?;
     let own = OwnSocket::new(path);
-    set_access(path, group_id())?;
+    set_access(path, accounts::admin_group_id())?;
     Ok((listener, own))
 }
 
@@ -95,20 +93,6 @@ fn set_access(path: &Path, group: Option<u32>) -> Result<(), StartError> {
             Ok(())
         }
     }
-}
-
-/// The id of the admin group.
-fn group_id() -> Option<u32> {
-    let list = input::read_file("/etc/group", input::SYSTEM_FILE_BYTES_MAX).ok()?;
-    id_of(&String::from_utf8_lossy(&list), GROUP)
-}
-
-/// Finds a group id by name in text of the `group(5)` format.
-fn id_of(list: &str, name: &str) -> Option<u32> {
-    list.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        (fields.next()? == name).then(|| fields.nth(1)?.parse().ok()).flatten()
-    })
 }
 
 /// Removes a stale socket.
@@ -148,13 +132,6 @@ pub(crate) async fn connect(path: &Path) -> Result<Option<Channel>, StartError> 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn groups_are_found_by_name() {
-        let list = "root:x:0:\nbroken\nautoradio-x:x:7:\nautoradio:x:997:anna,bert\n";
-        assert_eq!(id_of(list, "autoradio"), Some(997));
-        assert_eq!(id_of(list, "nobody"), None);
-    }
 
     /// Regression: an exiting daemon removed its successor's socket, so radioctl found no daemon.
     #[tokio::test]

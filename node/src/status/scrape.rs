@@ -9,7 +9,7 @@ use autoradio_http::pages::PageCache;
 use autoradio_machine::{MountName, OriginKind};
 use autoradio_placement::{
     ClusterView,
-    mounts::visibility::is_hidden,
+    mounts::visibility::is_listed,
     nodes::{eligibility, link::peer_status},
     replication::log_holders::LogHolders,
     status::{
@@ -85,7 +85,7 @@ impl ByLabel {
     pub(crate) async fn text(&self, view: Arc<ClusterView>) -> Arc<str> {
         let (mount_logs, omits_hidden_mounts) = (self.mount_logs.clone(), self.omits_hidden_mounts);
         let write = move || {
-            let is_shown = |name: &&MountName| !(omits_hidden_mounts && is_hidden(&view.catalog, name));
+            let is_shown = |name: &&MountName| !omits_hidden_mounts || is_listed(&view.catalog, name);
             let names: Vec<&MountName> = view.catalog.mounts.keys().filter(is_shown).collect();
             let text = exposition(|registry| {
                 nodes(registry, &view);

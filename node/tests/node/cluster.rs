@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_cluster::peer::{Envelope, Lane, endpoint, wire};
+use autoradio_cluster::{
+    peer::{Envelope, Lane, PeerUrl, wire},
+    trust::PeerName,
+};
 use autoradio_launcher::Settled;
 use autoradio_machine::{Command, Response};
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
@@ -104,9 +107,9 @@ async fn node_publishes_its_new_address_after_a_restart() {
     cluster.stop(moved).await;
     put(cluster.context(cluster.leader().await), "meanwhile", "1").await;
     let addr = crate::support::free_addr();
-    let url = format!("http://{addr}");
+    let url = format!("https://{addr}");
     cluster.configs[moved].peer_listen = vec![addr];
-    cluster.configs[moved].peer_urls = vec![url.clone()];
+    cluster.configs[moved].peer_urls = vec![format!("http://{addr}")];
     cluster.restart(moved).await;
     let context = cluster.context(moved);
     cluster.settle(Settled::Writes).await;
@@ -174,10 +177,11 @@ async fn leader_revokes_an_expired_lease() {
 async fn a_call_for_another_cluster_or_node_is_refused() {
     let cluster = Cluster::start(1).await;
     let raft = &cluster.context(0).raft;
-    let url = &cluster.configs[0].peer_urls[0];
+    let (peers, url) = (&cluster.context(0).peers, cluster.configs[0].peer_urls[0].parse::<PeerUrl>().unwrap());
+    let expected = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
     let ask = async |cluster_id, target| {
-        let me = Identity { cluster_id, node_id: 1 };
-        let channel = endpoint(url).unwrap().connect_lazy();
+        let me = Identity { cluster_id, node_id: raft.node_id() };
+        let channel = url.channel(peers.keyring(), expected, peers.reachability());
         let mut client = PeerClient::with_interceptor(channel, Envelope::new(&me, target));
         client.read_index(ReadIndexRequest { timeout_ms: 1_000 }).await.map_err(|status| status.code())
     };

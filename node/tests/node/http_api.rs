@@ -3,11 +3,13 @@
 mod audio_access;
 mod djs;
 mod editing;
+mod ending_access;
 mod episodes;
 mod live;
 mod music;
 mod programme;
 mod roles;
+mod secrets;
 mod shows;
 mod stations;
 mod volunteers;

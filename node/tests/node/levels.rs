@@ -1,13 +1,9 @@
 //! Feature levels in a cluster of mixed versions.
 
 use autoradio_machine::{Command, Level, Machine, MemberAdd, NodeId, PutRequest, Response};
-use autoradio_node::{
-    config::Config,
-    context::Context,
-    daemon::{Node, Start},
-};
+use autoradio_node::{config::Config, context::Context, daemon::Node};
 
-use crate::support::{Cluster, config, eventually, free_addr, get, http_get, put};
+use crate::support::{Cluster, config, eventually, free_addr, get, http_get, invite, put};
 
 /// The feature level must rise only once every member supports it. An unknown command would stop a node and its
 /// streams, and a rule that only some nodes know would make their states diverge.
@@ -30,7 +26,7 @@ async fn level_rises_with_the_last_member_and_older_nodes_are_refused() {
     eventually("all are at the next level", async || is_raised(&cluster).then_some(())).await;
 
     let dir = tempfile::tempdir().unwrap();
-    let join = Start::Join(cluster.configs[0].peer_urls[0].clone());
+    let join = invite(cluster.context(0)).await;
     let refused = Node::start_as(config(dir.path(), "n3"), join).await.err().expect("it is refused").to_string();
     assert!(refused.contains("too old"), "{refused}");
 
@@ -79,7 +75,10 @@ async fn only_membership_changes_below_the_minimum_level() {
     cluster.configs[0].level = Level::LATEST;
     cluster.restart(0).await;
     put(cluster.context(0), "a", "1").await;
-    assert_eq!(cluster.context(0).raft.read(Machine::level), Level::MINIMUM);
+    eventually("the level rises", async || {
+        (cluster.context(0).raft.read(Machine::level) == Level::LATEST).then_some(())
+    })
+    .await;
     cluster.shutdown().await;
 }
 
@@ -122,7 +121,7 @@ async fn static_cluster_takes_writes_while_a_founder_has_never_started() {
     let context = nodes[1].context();
     eventually("there is a leader", async || context.raft.has_majority().then_some(())).await;
     put(context, "a", "1").await;
-    assert_eq!(context.raft.read(Machine::level), Level::MINIMUM);
+    eventually("the level rises", async || (context.raft.read(Machine::level) == Level::LATEST).then_some(())).await;
     for node in nodes {
         node.stop().await;
     }

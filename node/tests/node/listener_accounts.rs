@@ -124,7 +124,11 @@ async fn operators_manage_only_their_own_listeners_and_never_see_the_secret() {
     let replace = LinkSecretRequest { replace: true, secret: String::new() };
     let new = root.link_secret(replace).await.unwrap().into_inner().secret;
     let signed = root.create_link(link("/live")).await.unwrap().into_inner();
-    let query = autoradio_access::link::LinkKey::new(&new).sign("/live", signed.expires_ms / 1_000);
+    let request = RangeRequest { key: "autoradio/cluster/identities/live".into(), ..RangeRequest::default() };
+    let stored = KvClient::new(station.by_port()).range(request).await.unwrap().into_inner().kvs.remove(0);
+    let identity: serde_json::Value = serde_json::from_slice(&stored.value).unwrap();
+    let subject = format!("/live {}", identity["own"]["id"].as_str().unwrap());
+    let query = autoradio_access::link::LinkKey::new(&new).sign(&subject, signed.expires_ms / 1_000);
     assert!(old != new && signed.private && signed.stream_url.ends_with(&format!("/live?{query}")), "{signed:?}");
     let audit = format!("{:?}", station.audit(0).await);
     assert!(audit.contains("link secret changed") && !audit.contains(&old) && !audit.contains(&new), "{audit}");

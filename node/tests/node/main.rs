@@ -8,6 +8,7 @@ mod connection;
 mod dns_records;
 mod downloads;
 mod etcd;
+mod first_certificates;
 mod history_storage;
 mod http_api;
 mod levels;

@@ -32,10 +32,7 @@ impl Daemons {
     async fn start(count: usize) -> Self {
         let mut all = Self { dir: tempfile::tempdir().expect("a folder"), configs: vec![], daemons: vec![] };
         for index in 0..count {
-            let start = match all.configs.first() {
-                None => Start::Init,
-                Some(first) => Start::Join(first.peer_urls[0].clone()),
-            };
+            let start = if index == 0 { Start::Init } else { crate::support::invite(&all.context(0)).await };
             all.waiting(index).await.start(start).await.expect("the node starts");
         }
         eventually("all hear each other", async || {
@@ -131,12 +128,12 @@ async fn removed_node_stops_and_can_rejoin() {
     assert_eq!((removed.name.as_str(), removed.voters_left), ("n1", 1));
     all.stops(1).await;
     put(&all.context(0), "after", "1").await;
-    eventually("its folder is put aside", async || {
-        (count_entries(&all.configs[1].data_dir, "raft.removed-") == 1).then_some(())
+    eventually("its store and its keys are erased", async || {
+        ["raft", "tls"].iter().all(|name| count_entries(&all.configs[1].data_dir, name) == 0).then_some(())
     })
     .await;
     // The same daemon rejoins with a new id.
-    let join = Start::Join(all.configs[0].peer_urls[0].clone());
+    let join = crate::support::invite(&all.context(0)).await;
     all.daemons[1].as_ref().unwrap().start(join).await.unwrap();
     let context = all.context(1);
     assert_ne!(context.raft.node_id(), old);

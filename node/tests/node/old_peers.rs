@@ -6,11 +6,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use autoradio_cluster::{peer::endpoint, server::bind};
+use autoradio_cluster::{
+    membership::{Applicant, enrol},
+    server::bind,
+    trust::generate_key,
+};
 use autoradio_machine::Level;
 use autoradio_node::{
     config::Config,
-    daemon::{Node, Start, StartError},
+    daemon::{Node, StartError},
 };
 use autoradio_proto::peer::{
     ClockReply, ClockRequest, JoinReply, JoinRequest,
@@ -24,7 +28,7 @@ use tonic::{
     transport::{Server, server::TcpIncoming},
 };
 
-use crate::support::{Cluster, config, eventually, free_addr};
+use crate::support::{Cluster, eventually, free_addr};
 
 /// Responds like a member that runs 1.0.0. Every RPC of the `Peer` service is unimplemented.
 struct OldMember;
@@ -82,7 +86,10 @@ async fn node_does_not_start_beside_an_old_peer_until_its_cluster_has_the_minimu
     std::fs::write(copy.path().join("peers-checked"), "").unwrap();
     let before = contents(copy.path());
     let error = Node::start(Config { data_dir: copy.path().into(), ..own }).await.err().unwrap();
-    assert!(matches!(&error, StartError::OldPeers { urls } if *urls == other.peer_urls[0]), "{error}");
+    assert!(
+        matches!(&error, StartError::OldPeers { urls } if urls.ends_with(&other.peer_listen[0].to_string())),
+        "{error}"
+    );
     assert!(contents(copy.path()) == before, "the data folder has changed");
 
     // The original folder has the level in its marker.
@@ -91,12 +98,12 @@ async fn node_does_not_start_beside_an_old_peer_until_its_cluster_has_the_minimu
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn node_does_not_join_an_old_cluster() {
-    let (dir, addr) = (tempfile::tempdir().unwrap(), free_addr());
+async fn node_does_not_join_an_old_cluster_without_tls() {
+    let addr = free_addr();
     let _old = serve_old_member(addr);
-    let join = Start::Join(format!("http://{addr}"));
-    let error = Node::start_as(config(dir.path(), "n1"), join).await.err().unwrap().to_string();
-    assert!(error.contains("below feature level 9") && error.contains("upgrade the cluster"), "{error}");
+    let applicant = Applicant { name: "n1".into(), peer_urls: vec![format!("https://{}", free_addr())] };
+    let error = enrol(&format!("http://{addr}"), &applicant, &generate_key().unwrap()).await.unwrap_err().to_string();
+    assert!(error.contains("has no certificate yet") && error.contains("upgrade the cluster"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -109,7 +116,11 @@ async fn old_node_cannot_join_even_while_the_cluster_has_its_level() {
         level: Level::EIGHTH.number(),
         ..JoinRequest::default()
     };
-    let mut client = JoinClient::new(endpoint(&cluster.configs[0].peer_urls[0]).unwrap().connect_lazy());
+    let mut client = JoinClient::new(
+        crate::peer_access::connect(&cluster.configs[0], &crate::trust::token(cluster.context(0), 60_000).await)
+            .await
+            .0,
+    );
     let refused = client.join(request).await.unwrap_err();
     assert!(refused.message().contains("1.0.0 is too old") && refused.message().contains("level 9"), "{refused}");
     assert_eq!(cluster.context(0).raft.catalog().members.len(), 1);

@@ -30,7 +30,7 @@ async fn handshake(at: &Config, token: &JoinToken) -> std::io::Result<TlsStream<
 }
 
 /// Connects without a client certificate. Also returns the TLS exporter value, which only the two ends know.
-async fn connect(at: &Config, token: &JoinToken) -> (Channel, [u8; EXPORTER_BYTES]) {
+pub(crate) async fn connect(at: &Config, token: &JoinToken) -> (Channel, [u8; EXPORTER_BYTES]) {
     let stream = handshake(at, token).await.expect("the node shows its CA's certificate");
     let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
     let exporter = exporter.expect("TLS 1.3 has exporters");

@@ -171,7 +171,9 @@ async fn only_owners_manage_users_and_read_the_audit_log() {
     let wanted = [("dj", "operator", "/dj/"), ("olga", "owner", ""), ("root", "owner", ""), ("vera", "viewer", "")];
     assert_eq!(listed, wanted.map(|(name, role, prefix)| (name, role.to_owned(), prefix.to_owned())));
     // A new password invalidates the user's tokens.
-    let renewed = people.reset_user_password(with(&owner, ResetUserPasswordRequest { name: "vera".into() })).await;
+    let renewed = people
+        .reset_user_password(with(&owner, ResetUserPasswordRequest { name: "vera".into(), ..Default::default() }))
+        .await;
     assert_eq!(code(port.status(with(&viewer, StatusRequest {})).await), Code::Unauthenticated);
     let viewer = station.log_in("vera", renewed.unwrap().into_inner().password).await;
     port.status(with(&viewer, StatusRequest {})).await.unwrap();

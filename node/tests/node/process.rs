@@ -85,7 +85,7 @@ fn full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported() {
     let (node, mut process) = start(&format!("ulimit -n {FILES}"));
     let is_reported =
         |status: &String| status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE=");
-    wait_until("the status shows the limit", TIMEOUT, || node.get("/status.json").filter(is_reported));
+    wait_until("the status shows the limit", TIMEOUT, || Some(problems(&node)).filter(is_reported));
     let ports = [node.http, node.clients, node.peers, node.dns];
     let all: Vec<_> =
         (0..MANY).flat_map(|_| ports.map(|port| TcpStream::connect_timeout(&port, TIMEOUT).ok())).collect();

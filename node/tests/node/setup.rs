@@ -1,5 +1,6 @@
 //! Creating and joining clusters through the admin socket or by static bootstrap, and the admin service.
 
+use autoradio_cluster::trust::{Authority, JoinToken};
 use autoradio_launcher::Settled;
 use autoradio_machine::{Level, Machine};
 use autoradio_node::{
@@ -10,6 +11,7 @@ use autoradio_proto::admin::{
     CreateMountRequest, EditMountRequest, GetMountRequest, InitRequest, JoinRequest, MountSettings, SetDrainedRequest,
     SettingValue, StatusRequest, admin_client::AdminClient, setup_client::SetupClient,
 };
+use autoradio_proto::admin::{CreateTokenRequest, trust_client::TrustClient};
 use tonic::{
     Code,
     transport::{Channel, Endpoint},
@@ -44,12 +46,21 @@ async fn waiting_daemon_becomes_a_node_through_init_or_join() {
     assert_eq!((again.already, again.cluster_id), (true, made.cluster_id.clone()));
 
     let host = first.peer_urls[0].clone();
-    let request = JoinRequest { host: host.clone(), settings: domain_setting("b.test"), ..JoinRequest::default() };
+    let without_token =
+        SetupClient::new(by_socket(&second)).join(JoinRequest { host: host.clone(), ..Default::default() }).await;
+    assert!(without_token.unwrap_err().message().contains("radioctl token create"));
+    let token = TrustClient::new(by_socket(&first))
+        .create_token(CreateTokenRequest::default())
+        .await
+        .unwrap()
+        .into_inner()
+        .token;
+    let request = JoinRequest { host: host.clone(), settings: domain_setting("b.test"), token: token.clone() };
     let joined = SetupClient::new(by_socket(&second)).join(request).await.unwrap().into_inner();
     assert!(joined.warnings[0].contains("a.test") && joined.warnings[0].contains("b.test"), "{joined:?}");
     assert_eq!((joined.already, joined.role.as_str(), &joined.cluster_id), (false, "voter", &made.cluster_id));
     let again = SetupClient::new(by_socket(&second))
-        .join(JoinRequest { host, ..JoinRequest::default() })
+        .join(JoinRequest { host, token, ..JoinRequest::default() })
         .await
         .unwrap()
         .into_inner();
@@ -110,7 +121,7 @@ async fn static_member_list_forms_one_cluster() {
 async fn name_in_use_is_rejected() {
     let cluster = Cluster::start(1).await;
     let dir = tempfile::tempdir().unwrap();
-    let join = Start::Join(cluster.configs[0].peer_urls[0].clone());
+    let join = crate::support::invite(cluster.context(0)).await;
     let refused = Node::start_as(config(dir.path(), "n0"), join).await.err().unwrap();
     assert!(refused.to_string().contains("choose another --name"), "{refused}");
     let nobody = Node::start(config(dir.path(), "n5")).await.err().unwrap();
@@ -173,11 +184,11 @@ async fn joining_daemon_reports_it_and_aborts_on_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let config = config_with_socket(dir.path(), "n0");
     let daemon = Daemon::open(config.clone()).await.unwrap();
-    // Use plain HTTP, because a TLS join would fail at once for lack of a token.
+    let token = JoinToken::create(Authority::create(9).unwrap().certificate()).unwrap();
     let nobody = format!("http://{}", crate::support::free_addr());
     let joining = tokio::spawn({
         let daemon = daemon.clone();
-        async move { daemon.start(Start::Join(nobody)).await }
+        async move { daemon.start(Start::JoinByToken(nobody, token)).await }
     });
     // Regression check: during a join, the error used to advise running `init`.
     let asked = AdminClient::new(by_socket(&config)).status(StatusRequest {}).await.unwrap_err();

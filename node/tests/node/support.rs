@@ -51,6 +51,8 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         public_ips: vec![Ipv4Addr::LOCALHOST.into()],
         max_clients: 1_000,
         trusted_proxies: vec![],
+        // A node gives its own process no rights, and the tests run in that process.
+        trusted_networks: vec!["127.0.0.0/8".parse().expect("a network")],
         places: ConnectionLimits::default(),
         bwlimit_mbit_per_s: 100,
         buffer_memory_mib: 512,
@@ -147,10 +149,7 @@ impl Cluster {
         for index in 0..count {
             let mut config = config(cluster.dir.path(), &format!("n{index}"));
             change(index, &mut config);
-            let start = match cluster.configs.first() {
-                None => Start::Init,
-                Some(first) => Start::Join(first.peer_urls[0].clone()),
-            };
+            let start = if index == 0 { Start::Init } else { invite(cluster.context(0)).await };
             let node = Node::start_as(config.clone(), start).await.expect("the node starts");
             cluster.configs.push(config);
             cluster.insert(index, node);
@@ -186,6 +185,12 @@ impl Cluster {
     pub(crate) async fn shutdown(mut self) {
         self.stop_all().await;
     }
+}
+
+/// The way for one node to join the cluster of `member`.
+pub(crate) async fn invite(member: &Context) -> Start {
+    eventually("it can be written to", async || member.raft.barrier().await.ok()).await;
+    Start::JoinByToken(member.config.peer_urls[0].clone(), crate::trust::token(member, 600_000).await)
 }
 
 /// Writes a key through one node.

@@ -1,13 +1,12 @@
-//! Authentication between nodes: join tokens, certificates, and the switch to TLS.
+//! Authentication between nodes: join tokens and certificates.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
 use autoradio_cluster::{
-    caller::Requester,
     peer::{PeerUrl, Reachability},
     trust::{Authority, CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, PeerName, now_ms},
 };
-use autoradio_machine::{Command, Member, PutRequest, TrustCommand};
+use autoradio_machine::{Command, Member, TrustCommand};
 use autoradio_node::{
     config::Config,
     context::Context,
@@ -116,10 +115,6 @@ async fn each_kind_of_invalid_token_has_its_own_error() {
     context.raft.propose(Command::Trust(revoke)).await.unwrap();
     let text = refusal(&one, &two, revoked).await;
     assert!(text.contains("was revoked"), "{text}");
-    // A join without TLS is rejected by a cluster that uses TLS.
-    let plain = Start::Join(one.peer_urls[0].replace("https", "http"));
-    let text = Node::start_as(two.clone(), plain).await.err().unwrap().to_string();
-    assert!(text.contains("requires TLS") && text.contains("radioctl token create"), "{text}");
     node0.stop().await;
 }
 
@@ -243,62 +238,4 @@ async fn copied_data_folder_is_detected_and_both_nodes_stop() {
         assert!(again.contains("was copied"), "{again}");
     }
     node0.stop().await;
-}
-
-/// Writes through each node in turn until `stop` is cancelled. Returns the number of successful writes.
-async fn write_on(contexts: Vec<Context>, stop: tokio_util::sync::CancellationToken) -> usize {
-    let mut written = 0;
-    for context in contexts.iter().cycle() {
-        if stop.is_cancelled() {
-            break;
-        }
-        let put = PutRequest { key: "on and on".into(), value: written.to_string().into(), ..PutRequest::default() };
-        // On a busy machine a write may hit an election. It only matters that writes continue.
-        if context.raft.propose(Command::Put(put)).await.is_ok() {
-            written += 1;
-        }
-    }
-    written
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_plain_cluster_changes_to_tls_while_it_is_written_to() {
-    let mut cluster = crate::support::Cluster::start(3).await;
-    let contexts: Vec<Context> = cluster.running().cloned().collect();
-    let stop = tokio_util::sync::CancellationToken::new();
-    let writer = tokio::spawn(write_on(contexts.clone(), stop.clone()));
-    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Requester::trusted("anna", "")).await.unwrap();
-    autoradio_cluster::membership::begin_tls(&contexts[1].raft, &Requester::trusted("anna", "")).await.unwrap();
-    let is_tls = |context: &Context| context.peers.keyring().tls_mode() == autoradio_cluster::trust::TlsMode::Tls;
-    eventually("all refuse plain connections", async || contexts.iter().all(is_tls).then_some(())).await;
-    put(&contexts[0], "after", "1").await;
-    for context in &contexts {
-        eventually("it hears of it", async || get(context, "after")).await;
-        let members = context.raft.catalog().members;
-        assert!(members.values().all(|member| member.peer_urls[0].starts_with("https://")), "{members:?}");
-        eventually("it has the CA's key", async || context.peers.keyring().authority()).await;
-    }
-    stop.cancel();
-    assert!(writer.await.unwrap() > 0, "writes went on");
-    // Plain connections are now refused. A node that is still configured with `http://` restarts with TLS.
-    let plain = cluster.configs[0].peer_urls[0].clone();
-    assert!(plain.starts_with("http://"));
-    assert_ne!(autoradio_cluster::membership::probe(&plain).await, Some(true));
-    cluster.stop(2).await;
-    cluster.restart(2).await;
-    let back = cluster.context(2).clone();
-    eventually("it is back", async || back.raft.barrier().await.ok()).await;
-    // A fourth node joins with a token.
-    let dir = tempfile::tempdir().unwrap();
-    let mut at = cluster.configs[1].clone();
-    at.peer_urls[0] = at.peer_urls[0].replace("http://", "https://");
-    let fourth = secure(dir.path(), "n3");
-    let node = join(&at, &fourth, token(cluster.context(1), MINUTE_MS).await).await.unwrap();
-    // The fourth node is a learner, because the number of voters stays odd.
-    let context = node.context();
-    let learns = async || context.raft.status().learners.contains(&context.raft.node_id()).then_some(());
-    eventually("it learns", learns).await;
-    eventually("it hears of it", async || get(context, "after")).await;
-    node.stop().await;
-    cluster.shutdown().await;
 }

@@ -8,6 +8,7 @@
 mod change;
 mod check;
 mod command;
+mod operators;
 mod refusal;
 
 use std::{
@@ -25,9 +26,10 @@ pub use command::{
     AttributedCommand, AuthCommand, Caller, CallerIdentity, Credentials, Permission, PermissionKind, TOKEN_HASH_BYTES,
     TokenHash,
 };
+pub use operators::{OPERATOR_ROLE, OperatorScope};
 pub use refusal::AuthRefusal;
 
-use crate::{LogIndex, Machine, Rules, own_keys::Protection, ranges::Ranges, span::Span};
+use crate::{Level, LogIndex, Machine, Rules, own_keys::Protection, ranges::Ranges, span::Span};
 
 /// The name of the user that must exist before auth is enabled, and of the role that permits everything.
 pub const ROOT: &str = "root";
@@ -152,6 +154,12 @@ impl Machine {
     #[must_use]
     pub fn auth_enabled(&self) -> bool {
         self.auth.state.enabled
+    }
+
+    /// Whether a user's password gives their roles outside the console.
+    #[must_use]
+    pub fn accepts_logins(&self) -> bool {
+        self.auth.state.enabled || self.level >= Level::ELEVENTH
     }
 
     /// etcd's auth revision.

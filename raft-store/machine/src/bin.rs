@@ -44,7 +44,7 @@ impl BinId {
         std::str::from_utf8(key.strip_prefix(PREFIX.as_bytes())?).ok()?.parse().ok()
     }
 
-    fn key(self) -> Bytes {
+    pub(crate) fn key(self) -> Bytes {
         format!("{PREFIX}{self}").into()
     }
 }

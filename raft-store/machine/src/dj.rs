@@ -26,12 +26,15 @@ pub struct Dj {
     /// When the DJ's access ends, in milliseconds since 1970; `None` for never.
     #[serde(default)]
     pub until_ms: Option<u64>,
-    /// The weekly slots in which the DJ may send, in the cluster's time zone. An empty list means no restriction.
+    /// The weekly slots in which the DJ may send, in the cluster's time zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub slots: Vec<Slot>,
     /// Whether the DJ may play the mount's tracks and the shared ones from their page.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub library: bool,
+    /// Whether the DJ may send while they have neither slots nor shows. `None` means that they may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub any_time: Option<bool>,
 }
 
 impl Dj {

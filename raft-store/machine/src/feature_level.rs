@@ -64,8 +64,12 @@ impl Level {
     pub const NINTH: Self = Self(9);
     /// The level of release `1f058480`. It adds nothing.
     pub const TENTH: Self = Self(10);
+    /// The level of all changes after `1f058480`. Users can log in on the client port while auth is disabled. `apply`
+    /// ends a person's API tokens and signed links with their access, limits an operator of one mount to that mount,
+    /// and gives a new mount nothing of a deleted namesake. A mount that becomes protected stops playing as a fallback.
+    pub const ELEVENTH: Self = Self(11);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::TENTH;
+    pub const LATEST: Self = Self::ELEVENTH;
     /// The level of 1.1.0, the oldest release that may share a cluster with this version.
     pub const MINIMUM: Self = Self::NINTH;
 
@@ -118,9 +122,9 @@ impl Command {
             | Self::Alarm { .. }
             | Self::NodeLease { .. }
             | Self::Trust(_)
-            | Self::Auth(_)
             | Self::MemberLevel { .. }
             | Self::Raise { .. } => Level::FIRST,
+            Self::Auth(command) => command.level(),
             Self::List(_) => Level::FIFTH,
             Self::Login(command) => command.level(),
             Self::Reassign(_) | Self::Library(_) => Level::EIGHTH,
@@ -195,6 +199,18 @@ impl Machine {
     pub fn next_level(&self, known: Level) -> Option<Level> {
         let all = self.catalog.members.keys().map(|id| self.level_of(*id)).min()?;
         Some(all.min(known)).filter(|next| *next > self.level)
+    }
+
+    /// The members that have never started, if they alone keep the cluster below `level`.
+    #[must_use]
+    pub fn unstarted_members_below(&self, level: Level) -> Vec<NodeId> {
+        let behind =
+            self.catalog.members.values().filter(|member| self.level < level && self.level_of(member.id) < level);
+        let behind = Vec::from_iter(behind);
+        // A founder reports its level a moment after it has started.
+        let has_started = self.catalog.members.values().any(|member| member.started());
+        let is_alone = has_started && behind.iter().all(|member| !member.started());
+        behind.iter().filter(|_| is_alone).map(|member| member.id).collect()
     }
 
     /// Whether a member must report its feature level, because its recorded level differs from `knows`.

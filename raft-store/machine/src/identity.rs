@@ -110,7 +110,7 @@ pub struct MountIdentity {
     is_protected: bool,
     is_hidden: bool,
     /// The mount from which this one is transcoded.
-    source: Option<MountName>,
+    pub(crate) source: Option<MountName>,
     /// Whether `source` passed on no rules when it was last deleted.
     was_source_open: bool,
     /// Has an entry for each mount among the fallbacks.

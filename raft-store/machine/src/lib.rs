@@ -39,6 +39,7 @@ mod member;
 mod mount;
 mod mount_rights;
 mod mvcc;
+mod namesake;
 mod new_cluster;
 mod origin;
 mod own_keys;
@@ -68,8 +69,8 @@ pub use alert::{ALERTS_KEY, Alert, Channel, Condition};
 pub use audio_access::{Audio, AudioCaller, AudioRefusal, Recording};
 pub use audit::AuditEntry;
 pub use auth::{
-    Access, AttributedCommand, AuthCommand, AuthRefusal, AuthToken, Caller, CallerIdentity, Credentials, Permission,
-    PermissionKind, ROOT, TOKEN_HASH_BYTES, TokenHash, User,
+    Access, AttributedCommand, AuthCommand, AuthRefusal, AuthToken, Caller, CallerIdentity, Credentials, OPERATOR_ROLE,
+    OperatorScope, Permission, PermissionKind, ROOT, TOKEN_HASH_BYTES, TokenHash, User,
 };
 pub use autoradio_text::{MOUNTS_PREFIX, MountName};
 pub use budget::{Budget, KEYS_MAX, RESPONSE_BYTES_MAX};

@@ -6,6 +6,7 @@
 
 mod command;
 mod grants;
+mod lasting;
 mod passwords;
 mod revocation;
 

@@ -7,8 +7,9 @@ use imbl::{OrdMap, OrdSet};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Alarm, ApplyResult, AuthRefusal, Catalog, ClusterId, Command, DeleteRequest, Event, InitRequest, KEYS_MAX, LeaseId,
-    Level, LogIndex, Member, MemberAdd, MemberUpdate, NodeId, Op, PutRequest, Refusal, Response, Rules, TxnRequest,
+    Alarm, ApplyResult, AuthCommand, AuthRefusal, Catalog, ClusterId, Command, DeleteRequest, Event, InitRequest,
+    KEYS_MAX, LeaseId, Level, LogIndex, Member, MemberAdd, MemberUpdate, NodeId, Op, PutRequest, Refusal, Response,
+    Rules, TxnRequest,
     audit::Audit,
     auth::Auth,
     budget::Budget,
@@ -90,8 +91,11 @@ impl Machine {
                 if let Command::Bin(write) = command.inner() {
                     self.restore_identities(write);
                 }
+                self.part_from_namesakes(command);
                 self.update_grants(command, maker.as_ref());
-                self.commit()
+                let events = self.commit();
+                self.narrow_operator_roles(command, &events);
+                events
             }
             Err(_) => {
                 self.store.rollback();
@@ -148,6 +152,11 @@ impl Machine {
             Command::Login(command) => self.execute_login(index, command),
             Command::Reassign(request) => self.reassign(request),
             Command::Auth(change) => {
+                if !self.accepts_logins()
+                    && change.parts().iter().any(|it| matches!(it, AuthCommand::Authenticate { .. }))
+                {
+                    return Err(AuthRefusal::NotEnabled.into());
+                }
                 self.auth.change(index, change)?;
                 self.end_user_sessions(change);
                 Ok(Response::Done)

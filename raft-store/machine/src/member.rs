@@ -71,6 +71,19 @@ impl Member {
         !self.client_urls.is_empty()
     }
 
+    /// Whether the member's peer URLs say that it has a certificate.
+    #[must_use]
+    pub fn uses_tls(&self) -> bool {
+        self.peer_urls.iter().all(|url| url.starts_with("https://"))
+    }
+
+    /// Whether one of `urls` is a peer URL of this member. The scheme changes when the member gets its certificate.
+    #[must_use]
+    pub fn is_at(&self, urls: &[String]) -> bool {
+        let address = |url: &String| url.split_once("://").map(|(_, rest)| rest.to_owned());
+        self.peer_urls.iter().any(|own| urls.iter().any(|url| address(own) == address(url)))
+    }
+
     /// The member's name, or its id while it has no name.
     pub(crate) fn label(&self) -> String {
         if self.name.is_empty() { crate::hex_id(self.id) } else { self.name.clone() }

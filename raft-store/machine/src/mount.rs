@@ -358,7 +358,7 @@ impl Mount {
             return Err("sid must be at least 1".into());
         }
         if self.max_listeners == Some(0) {
-            return Err("max_listeners must be at least 1; omit it for no limit".into());
+            return Err("max_listeners must be at least 1; clear it for no limit".into());
         }
         if self.shoutcast_port.is_some_and(|port| !Self::SHOUTCAST_PORTS.contains(&port)) {
             return Err("shoutcast_port must be 2 to 65535".into());

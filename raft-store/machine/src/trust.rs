@@ -179,7 +179,7 @@ pub enum TrustRefusal {
     #[error("this cluster already uses TLS")]
     TlsAlready,
     /// No migration with this CA is in progress.
-    #[error("cannot finish the switch to TLS, because it is not in progress; run radioctl cluster secure again")]
+    #[error("cannot finish the switch to TLS, because it is not in progress")]
     TlsNotBegun,
     /// The token is dated in the future, so the clock that created or checked it is wrong.
     #[error(
@@ -299,6 +299,12 @@ impl Machine {
 }
 
 impl Trust {
+    /// Whether a node has joined with a token that is still stored.
+    #[must_use]
+    pub fn has_admitted(&self, id: NodeId) -> bool {
+        self.tokens.values().any(|token| matches!(token.state, TokenState::Used { node, .. } if node == id))
+    }
+
     fn create(&mut self, id: TokenId, token: Token, rules: Rules) -> Result<(), TrustRefusal> {
         if self.tokens.contains_key(&id) {
             return Err(TrustRefusal::TokenExists);

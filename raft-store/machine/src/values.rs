@@ -1,16 +1,16 @@
 //! Validates the values of keys under `autoradio/` before they are proposed, and preserves fields that this version
 //! does not know.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use autoradio_text::InvalidValue;
+use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Machine, Mount, MountIdentity, MountName, Op, PutRequest, Refusal,
-    Setting, TxnRequest,
+    ALERTS_KEY, Alert, Catalog, Command, HOOKS_KEY, Hook, Machine, MemberUpdate, Mount, MountIdentity, MountName,
+    NodeId, Op, PutRequest, Refusal, Setting, TxnRequest,
     alias::{Address, Alias},
     bin::{BinEntry, BinId},
     dns, identity,
@@ -52,6 +52,10 @@ impl Machine {
             Command::List(write) => return self.check_list_write(write),
             Command::Library(write) => return self.check_library_write(write),
             Command::Bin(write) => self.check_library_write(&write.library)?,
+            Command::MemberAdd(add) => self.check_peer_urls(None, &add.peer_urls)?,
+            Command::MemberUpdate(MemberUpdate { id, peer_urls: Some(urls), .. }) => {
+                self.check_peer_urls(Some(*id), urls)?;
+            }
             _ => {}
         }
         self.check_dns_records(command)?;
@@ -59,7 +63,8 @@ impl Machine {
         self.check_new_names(command)?;
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
-            Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
+            // A restore keeps a rule, which admits nobody until it can be enforced.
+            Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value, matches!(command.inner(), Command::Bin(_))),
             Ok(KeyKind::Setting(_)) => Self::check_setting(put),
             _ => check(&put.key, &put.value),
         })
@@ -86,13 +91,42 @@ impl Machine {
         check(&put.key, &put.value)
     }
 
-    fn check_mount(&self, name: &MountName, value: &[u8]) -> Result<(), Refusal> {
+    /// Rejects the address of another member, also with another scheme.
+    fn check_peer_urls(&self, own: Option<NodeId>, urls: &[String]) -> Result<(), Refusal> {
+        let is_known = own.is_none_or(|id| self.catalog.members.contains_key(&id));
+        let is_taken = self.catalog.members.values().any(|other| Some(other.id) != own && other.is_at(urls));
+        if is_known && is_taken { Err(Refusal::PeerUrlsExist) } else { Ok(()) }
+    }
+
+    fn check_mount(&self, name: &MountName, value: &[u8], is_restored: bool) -> Result<(), Refusal> {
         let key = name.key();
         let stored = self.store.get(&key).map_or(&b""[..], |pair| pair.value);
         let mount = Mount::parse_for_write(value, stored).map_err(|reason| schema::invalid(&key, reason))?;
+        let is_stored = |old: &Arc<Mount>| {
+            (&old.allow_countries, &old.deny_countries) == (&mount.allow_countries, &mount.deny_countries)
+        };
+        if !is_restored && !self.catalog.mounts.get(name).is_some_and(is_stored) {
+            self.catalog.check_country_rules(&mount).map_err(|reason| schema::invalid(&key, reason.to_string()))?;
+        }
         // An existing mount keeps its path, even if the path was reserved after the mount was created.
         let mut new = mount.named_mounts().chain([name]).filter(|name| self.store.get(&name.key()).is_none());
         new.try_for_each(MountName::check_not_reserved).map_err(|reason| schema::invalid(&key, reason))
+    }
+}
+
+impl Catalog {
+    /// Whether the setting `country-database` names a file.
+    #[must_use]
+    pub fn has_country_database(&self) -> bool {
+        self.settings.get(&Setting::CountryDatabase).is_some_and(|path| !path.is_empty())
+    }
+
+    /// Rejects country rules that no node could enforce.
+    pub fn check_country_rules(&self, mount: &Mount) -> Result<(), InvalidValue> {
+        if mount.has_country_rules() && !self.has_country_database() {
+            return Err(invalid!("country rules need a country database; first set the cluster's country-database"));
+        }
+        Ok(())
     }
 }
 

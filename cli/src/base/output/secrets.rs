@@ -6,7 +6,7 @@ use std::{
     os::{fd::AsFd, unix::fs::PermissionsExt},
 };
 
-use clap::ArgMatches;
+use clap::{ArgMatches, parser::ValueSource};
 
 use crate::base::error::CliError;
 
@@ -37,8 +37,14 @@ const WITH_SECRETS: [&str; 20] = [
 /// Gives standard output mode 600 if it is a file, and the command can print a secret.
 pub(crate) fn protect_output(line: &ArgMatches) -> Result<(), CliError> {
     let words = std::iter::successors(line.subcommand(), |(_, inner)| inner.subcommand());
-    let command = Vec::from_iter(words.map(|(word, _)| word)).join(" ");
-    if !WITH_SECRETS.contains(&command.as_str()) {
+    let (words, options): (Vec<_>, Vec<_>) = words.unzip();
+    let command = words.join(" ");
+    let is_given = |id: &str| {
+        let has_it =
+            |it: &ArgMatches| it.ids().any(|own| own == id) && it.value_source(id) == Some(ValueSource::CommandLine);
+        options.last().is_some_and(|it| has_it(it))
+    };
+    if !WITH_SECRETS.contains(&command.as_str()) || is_given("dry_run") || (command == "backup" && is_given("to")) {
         return Ok(());
     }
     let file = File::from(io::stdout().as_fd().try_clone_to_owned().map_err(CliError::Output)?);

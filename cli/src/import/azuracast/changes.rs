@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::MountName;
 use autoradio_proto::admin::{
-    AliasSettings, ApplyMountsRequest, MountSettings, PlaylistContent, WantedDj, WantedDownload, WantedMount,
-    WantedPlaylist,
+    AliasSettings, ApplyMountsRequest, MountSettings, PlaylistContent, ShowClear, ShowSettings, WantedDj,
+    WantedDownload, WantedMount, WantedPlaylist,
 };
+use autoradio_settings::omitted;
 use serde_json::Value;
 
 use super::{
@@ -89,7 +90,10 @@ pub(super) fn decide(
             _ => Entry::new(item.id.clone()),
         };
         let mut merged = current.cloned().unwrap_or_default();
-        let comparison = entry.compare(&item.fields, &merged, overwrite);
+        let mut comparison = entry.compare(&item.fields, &merged, overwrite);
+        if item.id.kind == Kind::Dj && item.fields.get("until_ms") == Some(&super::plan::LONG_AGO_MS.into()) {
+            comparison.take_theirs("until_ms");
+        }
         note_conflicts(&item.id.to_string(), &comparison.conflicts, notes);
         for name in &comparison.changed {
             match item.fields.get(name).filter(|value| !is_blank(value)) {
@@ -169,32 +173,38 @@ pub(super) fn request(
     let mut request = ApplyMountsRequest { known_settings, ..ApplyMountsRequest::default() };
     let mut mounts = BTreeMap::<&str, WantedMount>::new();
     for change in changes.iter().filter(|change| change.is_written) {
-        let (Item { id, secret, .. }, mut fields) = (&change.item, change.merged.clone());
+        let (Item { id, secret, owner, .. }, mut fields) = (&change.item, change.merged.clone());
         fields.retain(|name, _| name != CONTENT && name != PASSWORD);
         let name = id.name.clone();
         match id.kind {
             Kind::Mount => {
                 let mount = mounts.entry(&id.name).or_default();
-                mount.settings = Some(settings_of(fields)?);
+                let settings = settings_of(fields)?;
+                mount.clear = omitted(&settings);
+                mount.settings = Some(settings);
                 mount.username = cluster.usernames.get(&name).cloned().unwrap_or_default();
                 mount.password.clone_from(secret);
             }
             Kind::Dj => {
                 let password_hash =
                     if change.changed.iter().any(|it| it == PASSWORD) { secret.clone() } else { String::new() };
-                let dj = WantedDj { name, settings: Some(settings_of(fields)?), password_hash };
+                let settings = settings_of(fields)?;
+                let dj = WantedDj { name, clear: omitted(&settings), settings: Some(settings), password_hash };
                 mounts.entry(&id.mount).or_default().djs.get_or_insert_default().items.push(dj);
             }
             Kind::Show => {
-                mounts.entry(&id.mount).or_default().shows.get_or_insert_default().items.push(settings_of(fields)?)
+                let shows = mounts.entry(&id.mount).or_default().shows.get_or_insert_default();
+                let settings: ShowSettings = settings_of(fields)?;
+                shows.clear.push(ShowClear { show: settings.name().into(), settings: omitted(&settings) });
+                shows.items.push(settings);
             }
             Kind::Playlist => {
                 let (content, settings) = (change.content(track_ids), Some(settings_of(fields)?));
-                let playlist = WantedPlaylist { name, mount: String::new(), content, settings };
+                let playlist = WantedPlaylist { name, mount: owner.clone(), content, settings };
                 request.playlists.get_or_insert_default().items.push(playlist);
             }
             Kind::Download => {
-                let download = WantedDownload { mount: String::new(), settings: Some(settings_of(fields)?) };
+                let download = WantedDownload { mount: owner.clone(), settings: Some(settings_of(fields)?) };
                 request.downloads.get_or_insert_default().items.push(download);
             }
             Kind::Alias => {

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{
     COMMAND,
-    item::{CONTENT, Fields, Id, Kind, PASSWORD, fields_of},
+    item::{CONTENT, FOREIGN_HASH, Fields, Id, Kind, PASSWORD, ROLE, fields_of},
 };
 use crate::{
     base::{
@@ -32,6 +32,8 @@ pub(super) struct Cluster {
     pub(super) files: Vec<String>,
     /// The user name of each mount's own source.
     pub(super) usernames: BTreeMap<String, String>,
+    /// The mount to which each playlist and download belongs; empty if it is shared.
+    pub(super) owners: BTreeMap<Id, String>,
     /// The reason why an alias does not work, by its address.
     pub(super) alias_problems: BTreeMap<String, String>,
 }
@@ -43,8 +45,10 @@ impl Cluster {
             .add_exported(session.call(COMMAND, Reads, async |mut it: Ops| it.export(ExportRequest {}).await).await?);
         let call = async |mut it: Ops| it.list_dj_digests(ListDjDigestsRequest {}).await;
         for dj in session.call(COMMAND, Reads, call).await?.digests {
-            let fields = cluster.items.entry(Id::of_mount(Kind::Dj, &dj.mount, dj.name)).or_default();
+            let kind = if dj.mount.is_empty() { Kind::User } else { Kind::Dj };
+            let fields = cluster.items.entry(Id::of_mount(kind, &dj.mount, dj.name)).or_default();
             fields.insert(PASSWORD.into(), HEXLOWER.encode(&dj.sha256).into());
+            fields.extend((kind == Kind::User && dj.is_foreign).then(|| (FOREIGN_HASH.into(), true.into())));
         }
         let call = async |mut it: Library| it.list_playlists(ListPlaylistsRequest {}).await;
         for playlist in session.call(COMMAND, Reads, call).await?.playlists {
@@ -61,6 +65,11 @@ impl Cluster {
         cluster.settings = settings.into_iter().map(|it| (it.name.clone(), it)).collect();
         let call = async |mut it: Admin| it.list_files(ListFilesRequest {}).await;
         cluster.files = session.call(COMMAND, Reads, call).await?.files.into_iter().map(|it| it.name).collect();
+        let call = async |mut it: PeopleClient<Connection>| it.list_users(ListUsersRequest {}).await;
+        for user in session.call(COMMAND, Reads, call).await?.users {
+            let role = [user.roles, user.prefixes].concat().join(" ");
+            cluster.items.entry(Id::new(Kind::User, user.name)).or_default().insert(ROLE.into(), role.into());
+        }
         let others = Box::pin(Self::read_others(session)).await?;
         cluster.items.extend(others.into_iter().map(|id| (id, Fields::new())));
         Ok(cluster)
@@ -79,9 +88,6 @@ impl Cluster {
         let call = async |mut it: AlertsClient<Connection>| it.list_alerts(ListAlertsRequest {}).await;
         let alerts = session.call(COMMAND, Reads, call).await?.alerts;
         ids.extend(alerts.iter().map(|alert| Id::new(Kind::Alert, alert.id.to_string())));
-        let call = async |mut it: PeopleClient<Connection>| it.list_users(ListUsersRequest {}).await;
-        let users = session.call(COMMAND, Reads, call).await?.users;
-        ids.extend(users.into_iter().map(|user| Id::new(Kind::User, user.name)));
         Ok(ids)
     }
 
@@ -96,9 +102,11 @@ impl Cluster {
             self.items.insert(Id::new(Kind::Mount, &mount.name), fields_of(&mount.settings));
             self.usernames.insert(mount.name, mount.username);
         }
-        let shared = exported.downloads.into_iter().flat_map(|all| all.items).filter(|it| it.mount.is_empty());
-        for settings in shared.filter_map(|it| it.settings) {
-            self.items.insert(Id::new(Kind::Download, settings.path()), fields_of(&settings));
+        for download in exported.downloads.into_iter().flat_map(|all| all.items) {
+            let Some(settings) = download.settings else { continue };
+            let id = Id::new(Kind::Download, settings.path());
+            self.items.insert(id.clone(), fields_of(&settings));
+            self.owners.insert(id, download.mount);
         }
     }
 
@@ -110,6 +118,7 @@ impl Cluster {
         if settings.clock.is_empty() {
             fields.insert(CONTENT.into(), json!({"tracks": playlist.tracks, "folders": playlist.folders}));
         }
+        self.owners.insert(Id::new(Kind::Playlist, &playlist.name), playlist.mount);
         self.items.insert(Id::new(Kind::Playlist, playlist.name), fields);
     }
 

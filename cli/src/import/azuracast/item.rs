@@ -112,16 +112,22 @@ pub(super) struct Item {
     pub(super) fields: Fields,
     /// A mount's password, or a DJ's password hash.
     pub(super) secret: String,
+    /// The mount to which a playlist or a download belongs; empty if it is shared.
+    pub(super) owner: String,
 }
 
 impl Item {
     pub(super) fn new(key: String, id: Id, fields: Fields) -> Self {
-        Self { key, id, fields, secret: String::new() }
+        Self { key, id, fields, secret: String::new(), owner: String::new() }
     }
 }
 
-/// The field that stands for a DJ's password. Its value is the digest of the hash.
+/// The field that stands for a DJ's or a user's password. Its value is the digest of the hash.
 pub(super) const PASSWORD: &str = "password";
+/// The field of a user whose password hash another program has made.
+pub(super) const FOREIGN_HASH: &str = "foreign_hash";
+/// The field that stands for a user's role and prefix.
+pub(super) const ROLE: &str = "role";
 /// The field of a playlist that has its `tracks` and its `folders`. They are one field, because they change together.
 pub(super) const CONTENT: &str = "content";
 

@@ -47,6 +47,13 @@ fn fingerprint(value: Option<&Value>) -> u32 {
     hash.iter().take(4).fold(0, |all, byte| (all << 8) | u32::from(*byte)).max(1)
 }
 
+impl Comparison {
+    /// Resolves a conflict about this setting in AzuraCast's favour.
+    pub(super) fn take_theirs(&mut self, name: &str) {
+        self.changed.extend(self.conflicts.extract_if(.., |it| it == name));
+    }
+}
+
 impl Entry {
     pub(super) fn new(id: Id) -> Self {
         Self { id, ..Self::default() }
@@ -55,6 +62,11 @@ impl Entry {
     /// Whether an import has written this setting.
     pub(super) fn has_setting(&self, name: &str) -> bool {
         self.fields.get(name).is_some_and(|(sent, _)| *sent != 0)
+    }
+
+    /// The settings that an import has written.
+    pub(super) fn settings(&self) -> impl Iterator<Item = &String> {
+        self.fields.keys().chain(&self.pending)
     }
 
     /// With `overwrite`, edits in the cluster are undone.

@@ -50,7 +50,12 @@ fn times(dj: &DjInfo) -> String {
     let until = dj.until_ms.map_or_else(String::new, |ms| format!(" until {}", time(ms)));
     let slots: Vec<_> =
         dj.slots.iter().cloned().chain(dj.shows.iter().map(|show| format!("show \"{show}\""))).collect();
-    let slots = if slots.is_empty() { String::new() } else { format!(" {}", sanitize::line(&slots.join(", "))) };
+    let has_no_time = dj.to_settings().any_time == Some(false);
+    let slots = if slots.is_empty() {
+        if has_no_time { " at no time" } else { "" }.into()
+    } else {
+        format!(" {}", sanitize::line(&slots.join(", ")))
+    };
     slots + &from + &until
 }
 

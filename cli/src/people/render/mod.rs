@@ -6,4 +6,4 @@ mod users;
 
 pub(crate) use api_tokens::{api_tokens, console_link_notes, new_api_token};
 pub(crate) use dj::{djs, new_dj};
-pub(crate) use users::{added, audit, deleted_user, invitation_notes, password_reset, users};
+pub(crate) use users::{added, audit, deleted_user, edited_user, invitation_notes, password_reset, users};

@@ -28,6 +28,11 @@ pub(crate) fn added(user: &UserInfo, password: &str) -> String {
     )
 }
 
+/// The result of `user edit`.
+pub(crate) fn edited_user(user: &UserInfo) -> String {
+    sanitize::line(&format!("The role of {} is now: {}", user.name, roles(user))) + "\n"
+}
+
 /// The result of `user reset-password`.
 pub(crate) fn password_reset(user: &UserInfo, password: &str) -> String {
     let rows = [("user", user.name.clone()), ("password", password.to_owned())];
@@ -60,6 +65,7 @@ fn describe_grant(grant: &GrantInfo) -> (String, String) {
     match kind.as_str() {
         "api-token" if label.is_empty() => (format!("API token {name}"), format!("api-token revoke {name}")),
         "api-token" => (format!("API token {name} ({label})"), format!("api-token revoke {name}")),
+        "links" => (format!("signed links to {mount}"), "link-secret replace".into()),
         "user" => (format!("user {name}"), format!("user reset-password {quoted_name}")),
         "source-password" => (format!("source password of {mount}"), format!("reset-password {quoted_mount}")),
         "dj" => (format!("DJ {name} of {mount}"), format!("dj reset-password {quoted_mount} {quoted_name}")),
@@ -76,22 +82,17 @@ pub(crate) fn invitation_notes(invitation: &InvitationInfo, advice: &str, style:
     advice.lines().chain([usage.as_str()]).map(|line| style.wrap(&sanitize::line(line), 0) + "\n").collect()
 }
 
-/// The table of users, with a note if authentication is disabled.
-pub(crate) fn users(users: &[UserInfo], enabled: bool, style: OutputStyle) -> String {
+pub(crate) fn users(users: &[UserInfo], style: OutputStyle) -> String {
     let row = |user: &UserInfo| {
         let login = if user.password { "password" } else { "certificate" };
         vec![user.name.clone(), roles(user), login.to_owned()]
     };
     let columns = [("USER", Column::Text), ("ROLE", Column::Truncated), ("LOGIN", Column::Text)];
-    let mut text = if users.is_empty() {
+    if users.is_empty() {
         "No users. To add one: radioctl user add NAME --role owner|operator|viewer\n".to_owned()
     } else {
         table(style, &columns, users.iter().map(row).collect())
-    };
-    if !enabled {
-        text.push_str("Authentication is not enabled, so clients on port 2379 need no login. To enable it: radioctl auth enable\n");
     }
-    text
 }
 
 /// The audit log, with the old and new value below each entry. Times are in UTC.
@@ -151,12 +152,12 @@ mod tests {
             password: true,
         };
         let root = UserInfo { name: "root".into(), roles: vec!["owner".into()], ..UserInfo::default() };
-        insta::assert_snapshot!(users(&[operator.clone(), root], true, OutputStyle::default()), @r"
+        insta::assert_snapshot!(users(&[operator.clone(), root], OutputStyle::default()), @r"
         USER  ROLE                     LOGIN
         dj    operator of /dj/, etcds  password
         root  owner                    certificate
         ");
-        assert!(users(&[], false, OutputStyle::default()).contains("not enabled"));
+        assert!(users(&[], OutputStyle::default()).contains("user add"));
         assert!(added(&operator, "secret").contains("secret"));
     }
 }

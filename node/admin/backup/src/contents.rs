@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_machine::{
-    ALERTS_KEY, Catalog, HOOKS_KEY, LINK_KEY, Machine, Mount, RangeRequest, Setting, Settings,
+    ALERTS_KEY, Catalog, HOOKS_KEY, LINK_KEY, Machine, Mount, MountName, RangeRequest, Setting, Settings,
     bin::{Item, MountItem},
     dns,
 };
@@ -163,6 +163,55 @@ fn with_parts(items: &[Candidate], texts: &[String], place: &str) -> Result<BTre
     };
     chosen.extend((0..items.len()).filter(|at| is_part(&items[*at])));
     Ok(chosen)
+}
+
+/// Skips the mounts and DJs that were deleted from this cluster, unless `only` names them. Their passwords would work
+/// again. The parts of such a mount are skipped with it.
+pub(crate) fn skip_deleted_logins(items: &mut [Candidate], only: &[String], saved: &Machine, target: &Target) {
+    let (running, named) = (target.machine.catalog(), Selection::named(items, only));
+    // A cluster that is being rebuilt has deleted nothing. One that was made from a backup has its mounts' ids.
+    let saved_catalog = saved.catalog();
+    let is_same_cluster = saved.cluster_id() == target.machine.cluster_id()
+        || running.mounts.keys().any(|name| {
+            saved_catalog.mounts.contains_key(name) && running.is_same_mount(name, saved_catalog.mount_id(name))
+        });
+    let as_deleted = |name: &MountName| {
+        let mounts = running.bin.entries.values().filter_map(|entry| match &entry.item {
+            Item::Mount(it) if it.name == *name => Some((entry.deleted_ms, it)),
+            _ => None,
+        });
+        mounts.max_by_key(|(deleted_ms, _)| *deleted_ms).map(|(_, it)| it)
+    };
+    // A listener whose account was deleted before their mount does not return with it.
+    for item in items.iter_mut() {
+        if let Content::Item(Item::Mount(it)) = &mut item.content
+            && let Some(last) = as_deleted(&it.name).filter(|_| !running.mounts.contains_key(&it.name))
+        {
+            Arc::make_mut(it).accounts.retain(|name, _| last.accounts.contains_key(name));
+        }
+    }
+    let is_deleted = |item: &Candidate| match &item.content {
+        Content::Item(Item::Mount(it)) => is_same_cluster && !running.mounts.contains_key(&it.name),
+        Content::Item(Item::Dj(it)) => {
+            let last = running.mounts.get(&it.mount).or_else(|| as_deleted(&it.mount).map(|it| &it.mount));
+            last.is_some_and(|mount| !mount.djs.contains_key(&it.name))
+        }
+        _ => false,
+    };
+    let mut mounts = BTreeSet::new();
+    for (_, item) in items
+        .iter_mut()
+        .enumerate()
+        .filter(|(at, it)| it.state == State::Pending && !named.contains(at) && is_deleted(it))
+    {
+        mounts.extend((item.kind == Kind::Mount).then(|| item.name.clone()));
+        item.skip_unnamed_login();
+    }
+    let is_part = |item: &&mut Candidate| item.mount.as_ref().is_some_and(|mount| mounts.contains(mount.as_str()));
+    for item in items.iter_mut().filter(|item| item.state == State::Pending && item.kind != Kind::Track).filter(is_part)
+    {
+        item.end(State::Skipped, "its mount was deleted; restore that by its name");
+    }
 }
 
 /// Splits the items that `only` names, or all, into those to restore and those that `except` names.

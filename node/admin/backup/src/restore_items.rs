@@ -45,7 +45,11 @@ pub(crate) async fn run(
     let running = raft.catalog();
     let target = Target { machine: raft.read(Machine::clone), options: raft.configured_settings().clone() };
     let (state, Selection { only, except, .. }) = (saved.clone(), selection.clone());
-    let choose = spawn_blocking(move || contents::choose(contents::all(&state, Some(&target)), &only, &except, run));
+    let choose = spawn_blocking(move || {
+        let (mut items, left_out) = contents::choose(contents::all(&state, Some(&target)), &only, &except, run)?;
+        contents::skip_deleted_logins(&mut items, &only, &state, &target);
+        Ok::<_, BackupError>((items, left_out))
+    });
     let (mut items, mut left_out) = choose.await??;
     let (missing, lost) = source.missing(&Vec::from_iter(items.iter().flat_map(|it| audio_of(it, &running)))).await?;
     let [missing, lost] = [missing, lost].map(|all| BTreeSet::from_iter(all.iter().map(|it| it.audio)));

@@ -64,7 +64,7 @@ class People(support.BrowserTest):
         owner = self.open("people")
         owner.get_by_role("button", name="Delete olga").click()
         expect(owner.get_by_role("dialog")).to_contain_text("<b>cron")
-        expect(owner.get_by_label("Revoke the 1 API token")).to_be_checked()
+        expect(owner.get_by_label("Revoke the API tokens")).to_be_checked()
         self.assert_accessible(owner)
         submit(owner, "Delete user")
         expect(owner.get_by_text("Deleted olga.")).to_be_visible()

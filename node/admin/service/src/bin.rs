@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_backup::items::{self, Candidate, Content, Restoration, Selection, State};
+use autoradio_backup::items::{self, Candidate, Content, Kind, Restoration, Selection, State};
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_library::{
     AudioUse, audio_in_bin,
@@ -204,7 +204,14 @@ impl Bin for AdminService {
         if request.items.is_empty() && request.since_ms == 0 {
             return Err(failure::invalid("name the items to restore, or the time since which they were deleted"));
         }
+        let texts = request.items.clone();
         let mut chosen = Chosen::of(&context, &asker, request).await?;
+        let named = Selection::named(&chosen.items, &texts);
+        for (at, item) in chosen.items.iter_mut().enumerate() {
+            if matches!(item.kind, Kind::Mount | Kind::Dj) && !named.contains(&at) {
+                item.skip_unnamed_login();
+            }
+        }
         skip_earlier_versions(&chosen.catalog, &mut chosen.items, &chosen.is_by_id);
         skip_older(&mut chosen.items, &chosen.is_by_id);
         let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };

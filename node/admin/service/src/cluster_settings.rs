@@ -128,6 +128,18 @@ pub(super) async fn set(
         let logo = autoradio_machine::Mount { station_logo: Some(value.clone()), ..Default::default() };
         crate::files::check(&context.raft, &logo).map_err(failure::invalid)?;
     }
+    if setting == Setting::CountryDatabase
+        && value.is_empty()
+        && let Some((mount, _)) = context.raft.catalog().mounts.iter().find(|(_, mount)| mount.has_country_rules())
+    {
+        return Err(failure::conflict(format!("the country rules of {mount} need the database; clear them first")));
+    }
+    if setting == Setting::CountryDatabase && !value.is_empty() {
+        let found = tokio::fs::metadata(&value).await;
+        found.map_err(|error| {
+            failure::invalid(format!("cannot read {value}: {error}; put the file on each server first"))
+        })?;
+    }
     if setting == Setting::Nameservers {
         crate::dns::check_nameservers(view_now(context), given, &value)?;
     }

@@ -68,7 +68,8 @@ pub(crate) fn changed(mut dj: Dj, settings: &DjSettings, clear: &[String]) -> Re
 
 fn describe(mount: &Mount, name: &str, dj: &Dj, on_air: bool) -> DjInfo {
     let shows = mount.shows.iter().filter(|show| show.has_dj(name)).map(|show| show.name.clone()).collect();
-    DjInfo { on_air, shows, ..DjInfo::new(name.to_owned(), dj.read()) }
+    let any_time = Some(!mount.has_times_for(name) && dj.any_time != Some(false));
+    DjInfo { on_air, shows, ..DjInfo::new(name.to_owned(), DjSettings { any_time, ..dj.read() }) }
 }
 
 pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {
@@ -103,9 +104,11 @@ pub(super) async fn delete(
 ) -> Result<(), Status> {
     let deleted = mounts::try_change(raft, asker, name, |mount| {
         // Released versions report a missing DJ as an invalid argument, on which radioctl's exit code depends.
-        let removed = mount.djs.remove(dj).ok_or_else(|| failure::invalid(no_dj(name, dj).message()))?;
+        let stored = mount.djs.get(dj).ok_or_else(|| failure::invalid(no_dj(name, dj).message()))?;
+        expected.check(&ETag::of_dj(&describe(mount, dj, stored, false)))?;
+        mount.djs.remove(dj);
         mount.shows.iter_mut().for_each(|show| show.djs.retain(|other| other != dj));
-        expected.check(&ETag::of_dj(&describe(mount, dj, &removed, false)))
+        Ok(())
     });
     deleted.await.map(drop)
 }

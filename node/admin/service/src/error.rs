@@ -21,7 +21,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(ConsensusError::TooLarge { .. }) => Code::InvalidArgument,
         RaftError::Consensus(ConsensusError::NoSpace(_)) => Code::ResourceExhausted,
         RaftError::Consensus(ConsensusError::Membership(_)) => Code::FailedPrecondition,
-        RaftError::Busy => Code::ResourceExhausted,
+        RaftError::Busy | RaftError::Throttled(_) => Code::ResourceExhausted,
         RaftError::Consensus(_) | RaftError::NoLeader | RaftError::Forward { .. } => Code::Unavailable,
     };
     let hint = match code {

@@ -4,7 +4,7 @@
 //! among the record's entries.
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Catalog, Command, IMPORTS_PREFIX, Op, PutRequest, RangeRequest, TxnRequest};
+use autoradio_machine::{Command, IMPORTS_PREFIX, Machine, Op, PutRequest, RangeRequest, TxnRequest};
 use autoradio_proto::{
     admin::{
         DjDigest, ImportRecordEntry, ListDjDigestsReply, ReadImportRecordReply, ReadImportRecordRequest,
@@ -77,12 +77,18 @@ pub(crate) async fn write(
     Ok(WriteImportRecordReply {})
 }
 
-pub(crate) fn dj_digests(catalog: &Catalog) -> ListDjDigestsReply {
-    let djs = catalog.mounts.iter().flat_map(|(mount, it)| it.djs.iter().map(move |(name, dj)| (mount, name, dj)));
-    let digests = djs.map(|(mount, name, dj)| DjDigest {
-        mount: mount.to_string(),
-        name: name.clone(),
-        sha256: Bytes::copy_from_slice(&Sha256::digest(dj.password_hash.as_bytes())),
-    });
-    ListDjDigestsReply { digests: digests.collect() }
+pub(crate) fn password_digests(machine: &Machine) -> ListDjDigestsReply {
+    let digest = |mount: &str, name: &str, hash: &str| DjDigest {
+        mount: mount.into(),
+        name: name.into(),
+        sha256: Bytes::copy_from_slice(&Sha256::digest(hash.as_bytes())),
+        is_foreign: autoradio_cluster::password::is_foreign(hash),
+    };
+    let mut digests = Vec::from_iter(
+        machine.auth_users().filter_map(|(name, it)| Some(digest("", name, it.password_hash.as_ref()?))),
+    );
+    for (mount, it) in &machine.catalog().mounts {
+        digests.extend(it.djs.iter().map(|(name, dj)| digest(mount.as_str(), name, &dj.password_hash)));
+    }
+    ListDjDigestsReply { digests }
 }

@@ -162,7 +162,9 @@ pub(super) async fn try_change(
 ) -> Result<Mount, Status> {
     for _ in 0..ATTEMPTS_MAX {
         let (mut mount, revision) = get(raft, name).await?;
+        let before = mount.clone();
         change(&mut mount)?;
+        mount.settle_dj_times(&before);
         let txn = TxnRequest {
             compare: vec![compare(name.key(), CompareResult::Equal, CompareTarget::Mod(revision))],
             success: vec![put(name, &mount)],

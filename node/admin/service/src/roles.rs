@@ -1,19 +1,16 @@
 //! Maps radioctl's roles to etcd's users and roles, so that both tools share one list. No IO.
 //!
-//! An *owner* is a user with the role `root`. An *operator* has a role that may read and write the mounts below a prefix.
+//! An *owner* is a user with the role `root`. An *operator* has a role that may read and write some mounts.
 //! A *viewer* has a role that may read the cluster's status. Viewers may not read the mount keys, because those hold
 //! password hashes. The admin service never shows the hashes.
 
 use autoradio_machine::{
-    Access, AuthCommand, CallerIdentity, MEMBERS_PREFIX, MOUNTS_PREFIX, Machine, MountName, ORIGINS_PREFIX, Permission,
-    PermissionKind, ROOT, Refusal, User,
+    Access, AuthCommand, CallerIdentity, Level, MEMBERS_PREFIX, MOUNTS_PREFIX, Machine, MountName,
+    OPERATOR_ROLE as OPERATOR, ORIGINS_PREFIX, OperatorScope, Permission, PermissionKind, ROOT, Refusal, User,
 };
-use bytes::Bytes;
 
 /// Name of the etcd role for viewers.
 const VIEWER: &str = "viewer";
-/// An operator's etcd role is named by this text followed by the mount prefix.
-const OPERATOR: &str = "operator:";
 
 /// A person's role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,23 +21,6 @@ pub(super) enum Role {
     Operator(String),
     /// May only view the cluster.
     Viewer,
-}
-
-/// The range end for a prefix: the first key after all keys that start with it.
-fn prefix_end(prefix: &[u8]) -> Bytes {
-    let mut end = prefix.to_vec();
-    while let Some(last) = end.pop() {
-        if last < u8::MAX {
-            end.push(last + 1);
-            return end.into();
-        }
-    }
-    // No key follows the prefix. In etcd, `\0` means an open-ended range.
-    Bytes::from_static(b"\0")
-}
-
-fn below(kind: PermissionKind, prefix: &str) -> Permission {
-    Permission { kind, key: Bytes::copy_from_slice(prefix.as_bytes()), range_end: prefix_end(prefix.as_bytes()) }
 }
 
 /// The key prefixes that a viewer may read: members and origins.
@@ -70,13 +50,27 @@ impl Role {
         }
     }
 
-    fn permissions(&self) -> Vec<Permission> {
-        let mut all: Vec<_> = viewer_prefixes().iter().map(|prefix| below(PermissionKind::Read, prefix)).collect();
+    /// Rejects the role of a deleted mount, which ends when a new mount gets that path.
+    pub(super) fn check_not_deleted(&self, machine: &Machine) -> Result<(), String> {
+        let Self::Operator(path) = self else { return Ok(()) };
+        let is_missing = MountName::parse(path).is_ok_and(|name| !machine.catalog().mounts.contains_key(&name));
+        if is_missing && matches!(machine.operator_scope(path), OperatorScope::Mounts(_)) {
+            return Err(format!("{path} was deleted; create or restore it before you give it an operator"));
+        }
+        Ok(())
+    }
+
+    /// The permissions that must be granted. The store itself adds the origins of an operator's mounts.
+    fn permissions(&self, machine: &Machine) -> Vec<Permission> {
+        let mut all = Vec::from(viewer_prefixes().map(|prefix| Permission::below(PermissionKind::Read, &prefix)));
         match self {
             // The root role needs no permissions.
             Self::Owner => all.clear(),
             Self::Operator(prefix) => {
-                all.push(below(PermissionKind::ReadWrite, &format!("{MOUNTS_PREFIX}{prefix}")));
+                if machine.level() >= Level::ELEVENTH {
+                    all.pop();
+                }
+                all.extend(machine.operator_scope(prefix).permissions(MOUNTS_PREFIX, PermissionKind::ReadWrite));
             }
             Self::Viewer => {}
         }
@@ -91,7 +85,7 @@ impl Role {
             commands.push(AuthCommand::RoleAdd { role: role.clone() });
         }
         let granted = granted.unwrap_or_default();
-        let missing = self.permissions().into_iter().filter(|permission| !granted.contains(permission));
+        let missing = self.permissions(machine).into_iter().filter(|permission| !granted.contains(permission));
         commands.extend(missing.map(|permission| AuthCommand::RoleGrant { role: role.clone(), permission }));
         commands
     }
@@ -155,11 +149,21 @@ fn check_prefix(prefix: &str) -> Result<(), String> {
 
 /// Rejects a caller who may not view the cluster.
 pub(super) fn permit_view(machine: &Machine, who: &CallerIdentity) -> Result<(), Refusal> {
-    let prefixes = viewer_prefixes();
-    prefixes.iter().try_for_each(|prefix| {
-        let end = prefix_end(prefix.as_bytes());
-        machine.permit(who, Access::Read(prefix.as_bytes(), &end))
-    })
+    let [members, origins] = viewer_prefixes().map(|prefix| {
+        let Permission { key, range_end, .. } = Permission::below(PermissionKind::Read, &prefix);
+        machine.permit(who, Access::Read(&key, &range_end))
+    });
+    // An operator may read only the origins of their own mounts.
+    let is_operator = || machine.roles_of(who).ok().flatten().iter().flatten().any(|role| role.starts_with(OPERATOR));
+    members.and(origins.or_else(|refusal| if is_operator() { Ok(()) } else { Err(refusal) }))
+}
+
+/// The mounts of a user whose only roles are those of an operator of some mounts; otherwise `None`.
+pub(super) fn station_scopes<'a>(
+    machine: &Machine,
+    roles: impl IntoIterator<Item = &'a String>,
+) -> Option<Vec<OperatorScope>> {
+    Some(station_prefixes(roles)?.iter().map(|prefix| machine.operator_scope(prefix)).collect())
 }
 
 #[cfg(test)]
@@ -225,12 +229,5 @@ mod tests {
         {
             assert!(Role::parse(role, prefix).is_err(), "{role} {prefix}");
         }
-    }
-
-    #[test]
-    fn a_prefix_ends_where_the_next_one_begins() {
-        assert_eq!(prefix_end(b"a/"), "a0");
-        assert_eq!(prefix_end(b"a\xff"), "b");
-        assert_eq!(prefix_end(b"\xff"), "\0");
     }
 }

@@ -150,8 +150,13 @@ impl Admin for AdminService {
         extra_ports::check_source_port(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
+        let had_music = context.raft.catalog().library.tracks.values().any(|it| it.mount.as_ref() == Some(&name));
         mounts::create(&context.raft, &asker, &name, &mount).await?;
-        Ok(Response::new(CreateMountReply { mount: Some(info(&context, &name, &mount)), password }))
+        let mut info = info(&context, &name, &mount);
+        info.warnings.extend(had_music.then(|| {
+            format!("The music of the deleted {name} now belongs to /admin/deleted{name}. An owner can give it to this mount.")
+        }));
+        Ok(Response::new(CreateMountReply { mount: Some(info), password }))
     }
 
     async fn edit_mount(&self, request: Request<EditMountRequest>) -> Result<Response<MountInfo>, Status> {
@@ -202,7 +207,15 @@ impl Admin for AdminService {
             expected.check(&mounts::etag(mount))?;
             edit(mount).map_err(failure::invalid)
         });
-        let mut info = info(&context, &name, &mount.await?);
+        let mount = mount.await?;
+        // Only a request that sets the same fallbacks again, and changes nothing else, asks for the withheld ones.
+        if !settings.fallback.is_empty() && before.mounts.get(&name).is_some_and(|old| **old == mount) {
+            Box::pin(crate::fallback_grants::renew(&context.raft, &asker, &name, &mount)).await?;
+        }
+        let mut info = info(&context, &name, &mount);
+        if mount.has_listener_rules() || before.mounts.get(&name).is_some_and(|old| old.has_listener_rules()) {
+            info.warnings.extend(crate::fallback_grants::withdrawn(&context.raft, &asker, &before).await);
+        }
         info.warnings.extend(Box::pin(crate::expiry::after_mounts(&context, vec![name], &before)).await);
         Ok(Response::new(info))
     }

@@ -1,12 +1,15 @@
 //! The Trust service: join tokens and the switch to TLS. It is served only on the admin socket, because a join token
 //! gives full control of the cluster. The HTTP API creates tokens for owners through `station`.
 
+use std::time::Duration;
+
 use autoradio_cluster::{
     caller::Requester,
     membership,
+    raft::RaftHandle,
     trust::{JoinToken, TlsMode, TrustError},
 };
-use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, hex_id, login::Grant};
+use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, login::Grant};
 use autoradio_proto::{
     admin::{
         CreateTokenReply, CreateTokenRequest, ListTokensReply, ListTokensRequest, RevokeTokenReply, RevokeTokenRequest,
@@ -15,7 +18,9 @@ use autoradio_proto::{
     },
     failure,
 };
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_text::{Action, shell};
+use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use super::{context::NodeHandle, error::from_raft};
@@ -23,6 +28,9 @@ use crate::context::Context;
 
 /// Default lifetime of a join token. It gives the operator time to log in to the new node and use the token.
 const TTL_DEFAULT_MS: u64 = 60 * 60 * 1_000;
+
+/// How long a new or upgraded cluster gets to create its CA.
+const CA_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The Trust service. Calls fail while the daemon has no running node.
 #[must_use]
@@ -44,28 +52,43 @@ fn failed(error: &TrustError) -> Status {
     Status::internal(error.to_string())
 }
 
+/// Creates a join token, and returns it with its record. A cluster that is about to create its CA is waited for.
+///
+/// # Errors
+/// The cluster has no CA or no majority, or the lifetime or the number of tokens is too large.
+pub async fn create_join_token(
+    raft: &RaftHandle,
+    asker: &Requester,
+    ttl_ms: u64,
+    learner: bool,
+) -> Result<(JoinToken, Token), Status> {
+    let keyring = raft.peers().keyring();
+    let mut modes = keyring.watch_tls_mode();
+    let has_ca = timeout(CA_TIMEOUT, modes.until(|mode| *mode != TlsMode::Plain)).await.is_ok();
+    let credentials = keyring.credentials().filter(|_| has_ca);
+    let credentials = credentials.ok_or_else(|| {
+        failure::conflict(
+            "this node has no certificate yet; to see what the cluster waits for, run radioctl cluster secure",
+        )
+    })?;
+    let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
+    let now_ms = raft.clock().now_ms();
+    let ends_ms = now_ms.saturating_add(if ttl_ms == 0 { TTL_DEFAULT_MS } else { ttl_ms });
+    let (id, verify_key) = (token.id(), token.verify_key());
+    let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
+    raft.propose_as(asker, Command::Trust(create)).await.map_err(|error| from_raft(&error))?;
+    tracing::info!(token = %format_args!("{id:016x}"), learner, "created a join token");
+    Ok((token, Token { verify_key, learner, made_ms: now_ms, ends_ms, state: TokenState::Open }))
+}
+
 pub(super) async fn create_token(
     context: &Context,
     asker: &Requester,
     request: CreateTokenRequest,
 ) -> Result<CreateTokenReply, Status> {
-    let CreateTokenRequest { ttl_ms, learner } = request;
-    let credentials =
-        context.peers.keyring().credentials().filter(|_| context.peers.keyring().tls_mode() == TlsMode::Tls);
-    let credentials = credentials.ok_or_else(|| {
-        let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
-        switch to TLS: radioctl cluster secure";
-        failure::conflict(text)
-    })?;
-    let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
-    let now_ms = context.clock.now_ms();
-    let ends_ms = now_ms.saturating_add(if ttl_ms == 0 { TTL_DEFAULT_MS } else { ttl_ms });
-    let (id, verify_key) = (token.id(), token.verify_key());
-    let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
-    context.raft.propose_as(asker, Command::Trust(create)).await.map_err(|error| from_raft(&error))?;
-    tracing::info!(token = %format_args!("{id:016x}"), learner, "created a join token");
-    let made = Token { verify_key, learner, made_ms: now_ms, ends_ms, state: TokenState::Open };
-    Ok(CreateTokenReply { token: token.reveal(), info: Some(info(id, &made, now_ms)), host: context.name.clone() })
+    let (token, made) = create_join_token(&context.raft, asker, request.ttl_ms, request.learner).await?;
+    let info = Some(info(token.id(), &made, made.made_ms));
+    Ok(CreateTokenReply { token: token.reveal(), info, host: context.name.clone() })
 }
 
 #[tonic::async_trait]
@@ -81,7 +104,8 @@ impl Trust for Service {
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
         let now_ms = context.clock.now_ms();
         let mut tokens = context.raft.read(|machine| {
-            let all = machine.trust().tokens.iter();
+            // A token that was valid for a millisecond records the key of an announced member.
+            let all = machine.trust().tokens.iter().filter(|(_, token)| token.ends_ms > token.made_ms + 1);
             let created_by = |id| crate::grants::maker_name(&machine.catalog(), &Grant::JoinToken(id));
             all.map(|(id, token)| TokenInfo { created_by: created_by(*id), ..info(*id, token, now_ms) })
                 .collect::<Vec<_>>()
@@ -103,13 +127,12 @@ impl Trust for Service {
         Ok(Response::new(RevokeTokenReply {}))
     }
 
-    async fn secure(&self, request: Request<SecureRequest>) -> Result<Response<SecureReply>, Status> {
+    async fn secure(&self, _request: Request<SecureRequest>) -> Result<Response<SecureReply>, Status> {
         let context = self.context()?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        membership::begin_tls(&context.raft, &Requester::of(&request)).await?;
         let catalog = context.raft.catalog();
-        let waits = |urls: &[String]| !urls.iter().all(|url| url.starts_with("https://"));
-        let waiting: Vec<_> = catalog.members.values().filter(|member| waits(&member.peer_urls)).collect();
+        let waiting: Vec<_> =
+            catalog.members.values().filter(|member| member.started() && !member.uses_tls()).collect();
         let unreached = context.peers.reachability().unreached();
         let advice = waiting.iter().filter_map(|member| advice(&catalog, member, unreached.contains_key(&member.id)));
         Ok(Response::new(SecureReply {
@@ -123,13 +146,7 @@ impl Trust for Service {
 
 /// Advice for a member that cannot switch to TLS without an operator's help.
 fn advice(catalog: &Catalog, member: &Member, is_unreachable: bool) -> Option<String> {
-    let (who, id) = (membership::label(catalog, member.id), hex_id(member.id));
-    if member.client_urls.is_empty() {
-        return Some(format!(
-            "{who} was added but has never started. Start autoradio-node on that machine, or remove the member{}",
-            Action::RemoveNode.with(id.to_string())
-        ));
-    }
+    let who = membership::label(catalog, member.id);
     is_unreachable.then(|| {
         format!(
             "{who} is unreachable: start autoradio-node there, or remove it if it is permanently lost{}",

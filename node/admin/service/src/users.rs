@@ -3,12 +3,12 @@
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{
-    Access, AuthCommand, AuthRefusal, Catalog, Command, Machine, ROOT, Refusal, User, login::LoginCommand,
+    Access, AuthCommand, AuthRefusal, Command, Level, Machine, ROOT, Refusal, User, login::LoginCommand,
 };
 use autoradio_proto::{
     admin::{
-        AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, ListUsersReply,
-        ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
+        AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, EditUserRequest,
+        ListUsersReply, ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
         people_server::People,
     },
     failure,
@@ -29,6 +29,9 @@ const TRIES: usize = 5;
 
 /// The longest user name, in bytes. Names are shown in tables.
 const NAME_BYTES_MAX: usize = 64;
+
+/// The most mounts or prefixes of one operator. Each is a role in the store.
+const PREFIXES_MAX: usize = 100;
 
 /// Users and the audit log.
 pub struct PeopleService {
@@ -114,6 +117,7 @@ async fn add_with_hash(
 ) -> Result<(), Status> {
     check_name(name)?;
     let role = Role::parse(role, prefix).map_err(failure::invalid)?;
+    context.raft.read(|machine| role.check_not_deleted(machine)).map_err(failure::invalid)?;
     for _ in 0..TRIES {
         let mut all = vec![AuthCommand::UserAdd { name: name.to_owned(), password_hash: Some(hash.clone()) }];
         all.extend(context.raft.read(|machine| role.grant_commands(machine, name)));
@@ -136,6 +140,58 @@ pub(super) fn has_no_password(name: &str) -> Status {
     failure::conflict(format!(
         "{name} logs in by certificate only; to set a password, delete the user and add it again"
     ))
+}
+
+fn not_found() -> Status {
+    from_refusal(&Refusal::Auth(AuthRefusal::UserNotFound))
+}
+
+/// An operator has one role for each prefix.
+fn parse_roles(role: &str, mut prefixes: Vec<String>) -> Result<Vec<Role>, Status> {
+    prefixes.sort();
+    prefixes.dedup();
+    if prefixes.len() > PREFIXES_MAX {
+        return Err(failure::invalid(format!("an operator can have at most {PREFIXES_MAX} mounts or prefixes")));
+    }
+    prefixes.extend(prefixes.is_empty().then(String::new));
+    prefixes.iter().map(|prefix| Role::parse(role, prefix).map_err(failure::invalid)).collect()
+}
+
+/// The commands that leave a user with just these roles.
+fn role_commands(machine: &Machine, name: &str, user: &User, wanted: &[Role]) -> Vec<AuthCommand> {
+    let new = wanted.iter().filter(|role| !user.roles.contains(&role.name()));
+    let old = user.roles.iter().filter(|role| wanted.iter().all(|it| it.name() != **role));
+    let revoked = old.map(|role| AuthCommand::UserRevoke { user: name.to_owned(), role: role.clone() });
+    new.flat_map(|role| role.grant_commands(machine, name)).chain(revoked).collect()
+}
+
+/// Applies the commands that end a user's access, and ends their API tokens and signed links unless those are kept.
+async fn lock_out(
+    context: &Context,
+    asker: &Requester,
+    name: &str,
+    mut commands: Vec<AuthCommand>,
+    keep_tokens: bool,
+) -> Result<(), Status> {
+    let raft = &context.raft;
+    // The caller may be that user, or one of their tokens. So the node revokes the tokens under the caller's name.
+    let caller = raft.read_as(asker, |_, who| Ok(who.name().to_owned())).await.map_err(|it| from_refusal(&it))?;
+    if keep_tokens && raft.read(Machine::level) >= Level::ELEVENTH {
+        commands.push(AuthCommand::KeepGrants { user: name.to_owned() });
+    }
+    change(context, asker, AuthCommand::All(commands)).await?;
+    // The store leaves them during a rolling upgrade, and if users reset their own password.
+    let tokens = raft.catalog().logins.tokens_of(name);
+    if keep_tokens || tokens.is_empty() {
+        return Ok(());
+    }
+    let remove = Command::Login(LoginCommand::Remove(tokens.into_iter().collect()));
+    raft.propose_as(&Requester::trusted(caller, "with the user's access"), remove).await.map(drop).map_err(|error| {
+        let next = Action::RevokeApiToken;
+        Status::aborted(format!(
+            "the user is locked out, but their API tokens may still work ({error}); revoke them{next}"
+        ))
+    })
 }
 
 /// Builds the command that enables auth. etcd requires a root user, so a missing root is added without a password.
@@ -177,37 +233,40 @@ impl People for PeopleService {
         Ok(Response::new(ListUsersReply { users, enabled }))
     }
 
-    async fn delete_user(&self, request: Request<DeleteUserRequest>) -> Result<Response<DeleteUserReply>, Status> {
-        let (asker, DeleteUserRequest { name, revoke_tokens, dry_run }) =
-            (Requester::of(&request), request.into_inner());
+    async fn edit_user(&self, request: Request<EditUserRequest>) -> Result<Response<UserReply>, Status> {
+        let (asker, EditUserRequest { name, role, prefixes }) = (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
-        let (raft, not_found) = (&context.raft, || from_refusal(&Refusal::Auth(AuthRefusal::UserNotFound)));
-        let exists = user_now(&context, &name).is_some();
+        let wanted = parse_roles(&role, prefixes)?;
+        let checked = context.raft.read(|machine| {
+            let is_new = |role: &&Role| machine.auth_user(&name).is_some_and(|user| !user.roles.contains(&role.name()));
+            wanted.iter().filter(is_new).try_for_each(|role| role.check_not_deleted(machine))
+        });
+        checked.map_err(failure::invalid)?;
+        let commands =
+            context.raft.read(|machine| Some(role_commands(machine, &name, machine.auth_user(&name)?, &wanted)));
+        let commands = commands.ok_or_else(not_found)?;
+        if !commands.is_empty() {
+            change(&context, &asker, AuthCommand::All(commands)).await?;
+        }
+        Ok(Response::new(UserReply { user: user_now(&context, &name), password: String::new() }))
+    }
+
+    async fn delete_user(&self, request: Request<DeleteUserRequest>) -> Result<Response<DeleteUserReply>, Status> {
+        let (asker, DeleteUserRequest { name, keep_tokens, dry_run }) = (Requester::of(&request), request.into_inner());
+        let context = self.for_owner(&asker).await?;
+        let (exists, mut grants) =
+            (user_now(&context, &name).is_some(), grants::lasting(&context.raft.catalog(), &name));
         // What a deleted user has left behind can still be listed and revoked.
-        let has_grants =
-            |catalog: &Catalog| !grants::lasting(catalog, &name, &grants::tokens_of(catalog, &name)).is_empty();
-        if !(exists || ((dry_run || revoke_tokens) && has_grants(&raft.catalog()))) {
+        if !exists && (keep_tokens || grants.is_empty()) {
             return Err(not_found());
         }
-        // The caller may be the deleted user, or one of their tokens. So the node revokes them under the caller's name.
-        let caller = raft.read_as(&asker, |_, who| Ok(who.name().to_owned())).await.map_err(|it| from_refusal(&it))?;
-        if exists && !dry_run {
-            change(&context, &asker, AuthCommand::UserDelete { name: name.clone() }).await?;
+        if !dry_run {
+            let delete = AuthCommand::UserDelete { name: name.clone() };
+            let add = (!exists).then(|| AuthCommand::UserAdd { name: name.clone(), password_hash: None });
+            lock_out(&context, &asker, &name, add.into_iter().chain([delete]).collect(), keep_tokens).await?;
         }
-        let catalog = raft.catalog();
-        let tokens = grants::tokens_of(&catalog, &name);
-        let mut grants = grants::lasting(&catalog, &name, &tokens);
-        if revoke_tokens && !dry_run && !tokens.is_empty() {
-            let remove = Command::Login(LoginCommand::Remove(tokens.into_iter().collect()));
-            raft.propose_as(&Requester::trusted(caller, "user delete"), remove).await.map_err(|error| {
-                let next = Action::RevokeApiToken;
-                Status::aborted(format!(
-                    "the user is deleted, but their API tokens may still work ({error}); revoke them{next}"
-                ))
-            })?;
-        }
-        for token in grants.iter_mut().filter(|grant| grant.kind == "api-token") {
-            token.ended = revoke_tokens;
+        for grant in grants.iter_mut().filter(|grant| matches!(grant.kind.as_str(), "api-token" | "links")) {
+            grant.ended = !keep_tokens && !dry_run;
         }
         Ok(Response::new(DeleteUserReply { grants }))
     }
@@ -216,14 +275,21 @@ impl People for PeopleService {
         &self,
         request: Request<ResetUserPasswordRequest>,
     ) -> Result<Response<UserReply>, Status> {
-        let (asker, name) = (Requester::of(&request), request.into_inner().name);
+        let (asker, ResetUserPasswordRequest { name, keep_tokens, password_hash }) =
+            (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
             return Err(has_no_password(&name));
         }
-        let (password, password_hash) = password::generate()?;
-        change(&context, &asker, AuthCommand::UserPassword { name, password_hash }).await?;
+        let (password, password_hash) = if password_hash.is_empty() {
+            password::generate()?
+        } else {
+            check_given_hash(&password_hash).map_err(failure::invalid)?;
+            (String::new(), password_hash)
+        };
+        let reset = vec![AuthCommand::UserPassword { name: name.clone(), password_hash }];
+        lock_out(&context, &asker, &name, reset, keep_tokens).await?;
         Ok(Response::new(UserReply { user, password }))
     }
 

@@ -3,7 +3,7 @@
 //! An operator of some mounts sees only those. Owners, viewers and operators of all mounts see every mount.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{AuthRefusal, CallerIdentity, Catalog, Machine, MountName, Refusal};
+use autoradio_machine::{AuthRefusal, CallerIdentity, Catalog, Machine, MountName, OperatorScope, Refusal};
 use autoradio_proto::{
     admin::{FileInfo, StatusReply},
     failure,
@@ -17,14 +17,14 @@ use crate::{AdminService, Context, error::from_refusal, roles};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct VisibleMounts {
     /// `None` stands for all mounts.
-    prefixes: Option<Vec<String>>,
+    scopes: Option<Vec<OperatorScope>>,
 }
 
 impl VisibleMounts {
     /// Fails if the caller may not view the cluster.
     fn of_caller(machine: &Machine, who: &CallerIdentity) -> Result<Self, Refusal> {
         roles::permit_view(machine, who)?;
-        Ok(Self { prefixes: machine.roles_of(who)?.and_then(|roles| roles::station_prefixes(&roles)) })
+        Ok(Self { scopes: machine.roles_of(who)?.and_then(|roles| roles::station_scopes(machine, &roles)) })
     }
 
     /// Uses local state, so it also works without a majority.
@@ -33,7 +33,7 @@ impl VisibleMounts {
     }
 
     pub(crate) fn includes(&self, mount: &str) -> bool {
-        self.prefixes.as_ref().is_none_or(|prefixes| prefixes.iter().any(|prefix| mount.starts_with(prefix)))
+        self.scopes.as_ref().is_none_or(|scopes| scopes.iter().any(|scope| scope.includes(mount)))
     }
 
     /// The error is the same whether or not the mount exists.
@@ -44,7 +44,7 @@ impl VisibleMounts {
     /// The mount of a query in which an empty one stands for all. Totals exist only for one mount and for the whole
     /// cluster, because distinct listeners and peaks cannot be added up.
     pub(crate) fn mount_of_query(&self, catalog: &Catalog, mount: &str) -> Result<String, Status> {
-        if self.prefixes.is_none() {
+        if self.scopes.is_none() {
             return Ok(mount.to_owned());
         } else if !mount.is_empty() {
             return self.check(&crate::service::parse(mount)?).map(|()| mount.to_owned());
@@ -60,7 +60,7 @@ impl VisibleMounts {
 
     /// The mount of an upload that names none. An operator of one station cannot share music, so it is that station's.
     pub(crate) fn only_station(&self, catalog: &Catalog) -> Option<MountName> {
-        let mut stations = self.prefixes.iter().flat_map(|_| self.stations(catalog));
+        let mut stations = self.scopes.iter().flat_map(|_| self.stations(catalog));
         stations.next().filter(|_| stations.next().is_none()).cloned()
     }
 
@@ -93,7 +93,7 @@ impl VisibleMounts {
     }
 
     pub(crate) fn filter_status(&self, catalog: &Catalog, status: &mut StatusReply) {
-        if self.prefixes.is_some() {
+        if self.scopes.is_some() {
             status.mounts.retain(|mount| self.includes(&mount.name));
             for texts in [&mut status.problems, &mut status.rejected_sources] {
                 *texts = texts.iter().filter_map(|text| self.censor(catalog, text)).collect();
@@ -113,7 +113,7 @@ impl VisibleMounts {
     /// Whether the caller may receive an event, given as JSON. The events of nodes have no mount.
     pub(crate) fn includes_event(&self, json: &str) -> bool {
         let is_included = |event: serde_json::Value| event["mount"].as_str().is_none_or(|mount| self.includes(mount));
-        self.prefixes.is_none() || serde_json::from_str(json).is_ok_and(is_included)
+        self.scopes.is_none() || serde_json::from_str(json).is_ok_and(is_included)
     }
 }
 
@@ -135,13 +135,13 @@ impl HomeStation {
             let visible = machine.identify(&asker.credentials).and_then(|who| VisibleMounts::of_caller(machine, &who));
             let has_separate_staff =
                 machine.auth_users().any(|(_, user)| roles::station_prefixes(&user.roles).is_some());
-            let Some(visible) = visible.ok().filter(|it| has_separate_staff || it.prefixes.is_some()) else {
+            let Some(visible) = visible.ok().filter(|it| has_separate_staff || it.scopes.is_some()) else {
                 return Self::default();
             };
             let catalog = machine.catalog();
             let rank = |name: &&MountName| (Some(*name) != main.as_ref(), catalog.created.get(*name).copied());
             let mount = visible.stations(&catalog).min_by_key(rank).cloned();
-            let own = mount.as_ref().filter(|_| visible.prefixes.is_some());
+            let own = mount.as_ref().filter(|_| visible.scopes.is_some());
             Self { name: own.and_then(|name| catalog.mounts.get(name)?.title.clone()), mount }
         })
     }
@@ -178,7 +178,7 @@ mod tests {
 
     fn visible(roles: &[&str]) -> VisibleMounts {
         let roles = Vec::from_iter(roles.iter().map(ToString::to_string));
-        VisibleMounts { prefixes: roles::station_prefixes(&roles) }
+        VisibleMounts { scopes: roles::station_scopes(&Machine::default(), &roles) }
     }
 
     #[test]

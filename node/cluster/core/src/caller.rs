@@ -2,7 +2,7 @@
 //! admin socket share this code.
 
 use autoradio_machine::{Caller, CallerIdentity, Credentials, LogIndex, MountName, login::SecretHash};
-use autoradio_runtime::input;
+use autoradio_runtime::accounts;
 use axum::http::{
     Extensions, HeaderMap,
     header::{AUTHORIZATION, HeaderName},
@@ -28,20 +28,8 @@ impl SocketUser {
     /// Looks up the name for `uid`. Falls back to the number if the user has no name.
     #[must_use]
     pub fn of(uid: u32) -> Self {
-        let list = input::read_file("/etc/passwd", input::SYSTEM_FILE_BYTES_MAX).unwrap_or_default();
-        let list = String::from_utf8_lossy(&list);
-        Self(name_of(&list, uid).unwrap_or_else(|| format!("uid {uid}")))
+        Self(accounts::user_name(uid).unwrap_or_else(|| format!("uid {uid}")))
     }
-}
-
-/// Finds the name for `uid` in a list in `passwd(5)` format.
-fn name_of(list: &str, uid: u32) -> Option<String> {
-    let name = |line: &str| {
-        let mut fields = line.split(':');
-        let name = fields.next()?;
-        (fields.nth(1)?.parse() == Ok(uid)).then(|| name.to_owned())
-    };
-    list.lines().find_map(name)
 }
 
 /// The credentials and address of a caller, before they are checked against the store.
@@ -100,8 +88,14 @@ impl Requester {
     /// Authenticates this one request as a user whose password has been verified.
     #[must_use]
     pub fn as_user(self, name: &str) -> Self {
-        // A verified password is trusted as much as a certificate's common name.
-        Self { credentials: Credentials::CommonName(name.to_owned()), ..self }
+        Self { credentials: Credentials::Password(name.to_owned()), ..self }
+    }
+
+    /// This caller, if they present an auth token. That token then applies even while auth is disabled.
+    #[must_use]
+    pub fn with_required_token(self) -> Option<Self> {
+        let Credentials::Token(hash) = self.credentials else { return None };
+        Some(Self { credentials: Credentials::RequiredToken(hash), ..self })
     }
 
     /// An anonymous caller at the address `from`.
@@ -191,10 +185,8 @@ mod tests {
     }
 
     #[test]
-    fn user_names_come_from_passwd() {
-        let list = "root:x:0:0:root:/root:/bin/bash\nbroken\nanna:x:1000:1000::/home/anna:/bin/sh\n";
-        assert_eq!(name_of(list, 1000).as_deref(), Some("anna"));
-        assert_eq!(name_of(list, 5), None);
+    fn user_is_named_by_the_system_or_by_number() {
+        assert_eq!(SocketUser::of(0).0, "root");
         assert!(SocketUser::of(u32::MAX - 1).0.starts_with("uid "));
     }
 }

@@ -22,6 +22,7 @@ use autoradio_proto::etcd::{
 use tonic::{Request, Response, Status};
 
 use super::{
+    context::NeedsLogin,
     error::{EtcdError, from_raft, from_refusal},
     header,
 };
@@ -109,6 +110,13 @@ impl Auth for AuthService {
 
     async fn authenticate(&self, request: Request<AuthenticateRequest>) -> RpcResult<AuthenticateResponse> {
         let from = request.extensions().get().map(|PeerAddress(address)| address.ip());
+        let from = from.ok_or_else(|| Status::internal("the request has no connection information"))?;
+        if request.extensions().get::<NeedsLogin>().is_none() {
+            self.raft.barrier().await.map_err(|error| from_raft(&error))?;
+            if !self.raft.read(Machine::auth_enabled) {
+                return Err(from_refusal(&AuthRefusal::NotEnabled.into()));
+            }
+        }
         let AuthenticateRequest { name, password } = request.into_inner();
         let found = self.raft.authenticate(&name, &password, from).await;
         let (token, revision) = found.map_err(|error| from_raft(&error))?;

@@ -28,6 +28,10 @@ pub struct Config {
 /// Prepares the removal of a node. It fails if some of the node's data has no other copy.
 pub type ReleaseData = Arc<dyn Fn(NodeId) -> BoxFuture<'static, Result<(), Status>> + Send + Sync>;
 
+/// Request extension for a caller who has no rights without a login. They can log in even while auth is disabled.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NeedsLogin;
+
 /// The state shared by the etcd services. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {

@@ -78,6 +78,7 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(ConsensusError::Timeout(_) | ConsensusError::NoQuorum) | RaftError::NoLeader => {
             Status::unavailable("etcdserver: request timed out")
         }
+        RaftError::Throttled(throttled) => Status::resource_exhausted(format!("autoradio: {throttled}")),
         RaftError::Busy => EtcdError::TooManyRequests.into(),
         RaftError::Consensus(ConsensusError::NotLeader { .. })
         | RaftError::Forward { .. }

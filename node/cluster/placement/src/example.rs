@@ -35,7 +35,7 @@ impl Example {
             let member = Member {
                 id: node,
                 name: format!("host{id}"),
-                peer_urls: vec![format!("http://192.0.2.{id}:2380")],
+                peer_urls: vec![format!("https://192.0.2.{id}:2380")],
                 client_urls: vec![format!("http://192.0.2.{id}:2379")],
                 public: PublicFace {
                     ips,

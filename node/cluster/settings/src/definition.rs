@@ -113,6 +113,8 @@ pub struct Setting {
     pub is_required: bool,
     /// Whether the setting always has a value. It cannot be cleared, and a file that omits it keeps the value.
     pub is_permanent: bool,
+    /// Whether resetting it would admit more people or stop a recording. A file that omits it keeps the value.
+    pub is_restriction: bool,
     /// Whether the command that creates the resource takes it as an argument, instead of an option.
     pub is_argument: bool,
     /// The settings that cannot be given together with this one.
@@ -135,6 +137,7 @@ impl Setting {
             template: "{}",
             is_required: false,
             is_permanent: false,
+            is_restriction: false,
             is_argument: false,
             excludes: &[],
             parser: None,
@@ -167,6 +170,10 @@ impl Setting {
 
     pub(crate) const fn permanent(self) -> Self {
         Self { is_permanent: true, ..self }
+    }
+
+    pub(crate) const fn restriction(self) -> Self {
+        Self { is_restriction: true, ..self }
     }
 
     pub(crate) const fn argument(self) -> Self {

@@ -22,5 +22,5 @@ mod value;
 pub use definition::{Kind, Setting};
 pub use etag::ETag;
 pub use json::Json;
-pub use resource::{Resource, Settings, change, clear, clearable, omitted};
+pub use resource::{Resource, Settings, change, clear, clearable, omitted, restrictions};
 pub use tables::{TABLES, mount::apply};

@@ -93,6 +93,11 @@ pub fn omitted<S: Settings>(settings: &S) -> Vec<String> {
     clearable::<S>().filter(|it| it.value_in(json.object()).is_none()).map(|it| it.name.to_owned()).collect()
 }
 
+/// The names of the settings that a file for `apply` lifts only if it names them.
+pub fn restrictions<S: Settings>() -> impl Iterator<Item = &'static str> {
+    S::TABLE.iter().filter(|setting| setting.is_restriction).map(|setting| setting.name)
+}
+
 /// Finds a setting that can be cleared, by the name of its option or of its field.
 fn find<S: Settings>(name: &str) -> Result<&'static Setting, InvalidValue> {
     let option = name.replace('_', "-");

@@ -78,10 +78,10 @@ impl<'a> DjTimes<'a> {
         mount.djs.iter().map(move |(name, dj)| Self { mount, name, dj })
     }
 
-    /// Whether the DJ has slots or shows, and may therefore send only during those.
+    /// Whether the DJ may send only during their slots and shows. They may have none.
     #[must_use]
     pub fn is_scheduled(&self) -> bool {
-        !self.dj.slots.is_empty() || self.has_show()
+        !self.dj.slots.is_empty() || self.has_show() || self.dj.any_time == Some(false)
     }
 
     fn has_show(&self) -> bool {

@@ -5,6 +5,7 @@
 //! limit.
 
 pub mod accept_errors;
+pub mod accounts;
 pub mod address;
 pub mod aligned;
 pub mod atomic_file;
@@ -26,6 +27,7 @@ pub mod port_owner;
 pub mod port_service;
 pub mod problems;
 pub mod response_guard;
+pub mod socket_owner;
 pub mod socket_unit;
 pub mod supervisor;
 pub mod tcp_info;

@@ -84,7 +84,6 @@ actions! {
     ListAlerts: "list_alerts", "alert list", Shows;
     ListHooks: "list_hooks", "hook list", Shows;
     ListUsers: "list_users", "user list", Shows;
-    EnableAuth: "enable_auth", "auth enable", Changes;
     DisableAuth: "disable_auth", "auth disable", Changes;
     ListApiTokens: "list_api_tokens", "api-token list", Shows;
     RevokeApiToken: "revoke_api_token", "api-token revoke", Changes;

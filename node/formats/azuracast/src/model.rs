@@ -65,6 +65,8 @@ pub struct Mount {
     pub intro_path: String,
     pub custom_listen_url: String,
     pub has_custom_config: bool,
+    /// Whether that Icecast configuration requires a login of listeners.
+    pub has_login: bool,
 }
 
 /// Another server that carries the programme.

@@ -10,11 +10,11 @@ use ipnet::IpNet;
 
 use crate::head::RequestHead;
 
-/// The address or network of a reverse proxy whose forwarding and PROXY headers are trusted.
+/// An address or a network that an option names, such as that of a reverse proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TrustedProxy(IpNet);
+pub struct TrustedNetwork(IpNet);
 
-impl FromStr for TrustedProxy {
+impl FromStr for TrustedNetwork {
     type Err = InvalidValue;
 
     fn from_str(text: &str) -> Result<Self, InvalidValue> {
@@ -23,10 +23,10 @@ impl FromStr for TrustedProxy {
     }
 }
 
-/// Whether `ip` belongs to one of the trusted proxies.
+/// Whether `ip` belongs to one of the networks.
 #[must_use]
-pub fn is_trusted(proxies: &[TrustedProxy], ip: IpAddr) -> bool {
-    proxies.iter().any(|proxy| proxy.0.contains(&ip.to_canonical()))
+pub fn is_trusted(networks: &[TrustedNetwork], ip: IpAddr) -> bool {
+    networks.iter().any(|network| network.0.contains(&ip.to_canonical()))
 }
 
 /// The original client of a request, which may be behind reverse proxies.
@@ -56,7 +56,7 @@ impl Client {
     /// `X-Forwarded-For` takes precedence over `Forwarded`. Nearly every proxy sets `X-Forwarded-For`, but passes
     /// `Forwarded` on unchanged even if the client forged it.
     #[must_use]
-    pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedProxy]) -> Self {
+    pub fn with_head(mut self, head: &RequestHead, proxies: &[TrustedNetwork]) -> Self {
         self.host = head.header("host").and_then(host);
         if !is_trusted(proxies, self.address.ip()) {
             return self;

@@ -76,7 +76,7 @@ pub fn about_djs(mount: &Mount, before: Option<&Show>, after: Option<&Show>) -> 
     let djs = mount.djs.iter().filter(|(name, dj)| dj.slots.is_empty() && !has_other_times(name));
     let describe = |name: &String| match [before, after].map(|show| show.is_some_and(|show| show.has_dj(name))) {
         [false, true] => Some(format!("{name} may now send only during this show")),
-        [true, false] => Some(format!("{name} has no show or time any more, and may now send at any time")),
+        [true, false] => Some(format!("{name} has no show or time any more, and cannot send")),
         _ => None,
     };
     djs.filter_map(|(name, _)| describe(name)).collect()

@@ -10,7 +10,7 @@ use std::{
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use autoradio_cluster::{password, trust::now_ms};
-use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_machine::{Catalog, Mount, MountName, login::Grant::Links};
 use autoradio_stream::logs::{Grant, Proof};
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
     backend::Backends,
     countries::{self, Countries},
     keys::{Keys, Login},
-    link::{EXPIRES, LinkError, SIGNATURE, subject},
+    link::{EXPIRES, LinkError, SIGNATURE, split_maker, subject, with_maker},
     review,
     rules::{Rules, backend::Caller, has_rules, hash_id, is_open, verify_md5},
     sessions::{self, Sessions},
@@ -261,13 +261,21 @@ fn verify_link(
     let signature = applicant.head.parameter(SIGNATURE).filter(|_| rules.any(|mount| mount.private));
     let (signature, expires) =
         (signature.ok_or(Denial::NoLink)?, applicant.head.parameter(EXPIRES).unwrap_or_default());
+    let (signature, maker) = split_maker(signature);
     let keys = keys.ok_or(Denial::Link(LinkError::WrongSignature))?;
     let ids: Vec<_> = rules.mounts.iter().map_while(|(name, _)| Some(rules.catalog.identity(name)?.own.id)).collect();
     for (first, (mount, _)) in rules.mounts.iter().enumerate() {
         let ids = ids.get(first..).unwrap_or_default();
         for only in (0..=ids.len()).map(|count| &ids[..count]) {
-            match keys.link.verify(&subject(mount, only), expires, signature, now_ms / 1_000) {
-                Ok(()) => return Ok(Proof::Link { mount: (*mount).clone(), key_id: keys.id, only: only.to_vec() }),
+            match keys.link.verify(&with_maker(subject(mount, only), maker), expires, signature, now_ms / 1_000) {
+                Ok(())
+                    if maker.is_some_and(|id| rules.catalog.logins.maker(&Links((*mount).clone(), id)).is_none()) =>
+                {
+                    return Err(Denial::Link(LinkError::Expired));
+                }
+                Ok(()) => {
+                    return Ok(Proof::Link { mount: (*mount).clone(), key_id: keys.id, only: only.to_vec(), maker });
+                }
                 Err(LinkError::Expired) => return Err(Denial::Link(LinkError::Expired)),
                 Err(LinkError::WrongSignature) => {}
             }

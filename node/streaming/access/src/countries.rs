@@ -23,10 +23,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{
-    Access,
-    rules::{Country, has_country_rules},
-};
+use crate::{Access, rules::Country};
 
 /// How often the setting and the file are checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -161,7 +158,7 @@ impl Loader {
             return Some((Scope::Node, message));
         }
         let catalog = access.0.ctx.raft.catalog();
-        let (mount, _) = catalog.mounts.iter().find(|(_, mount)| has_country_rules(mount))?;
+        let (mount, _) = catalog.mounts.iter().find(|(_, mount)| mount.has_country_rules())?;
         let message = format!(
             "{mount} has country rules, but no country database is set; {effect}; set one{}",
             Action::SetClusterSetting.with("country-database PATH")

@@ -4,7 +4,8 @@
 //! HMAC-SHA256 of the text `TIME:MOUNT`. The key of the HMAC is the cluster's link key as text, exactly as `radioctl`
 //! prints it. The signature covers neither the host nor the scheme, so a link is valid at every node.
 //!
-//! An operator's link also signs the ids of the mounts that the operator may open: see [`subject`].
+//! A link that a node makes also signs the ids of the mounts that its maker may open: see [`subject`]. A user's link has
+//! 16 further digits after the signature. They name its maker, and are signed too.
 
 use autoradio_machine::{MountName, UniqueId};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
@@ -14,6 +15,8 @@ use ring::hmac;
 pub const EXPIRES: &str = "expires";
 /// The query parameter that holds a link's signature.
 pub const SIGNATURE: &str = "signature";
+
+const SIGNATURE_DIGITS: usize = 64;
 
 /// Why a link is not valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +67,20 @@ impl LinkKey {
 #[must_use]
 pub fn subject(mount: &MountName, ids: &[UniqueId]) -> String {
     ids.iter().filter(|id| !id.is_none()).fold(mount.to_string(), |text, id| format!("{text} {id}"))
+}
+
+/// The text that stands for a mount and the link's maker in a signature.
+#[must_use]
+pub fn with_maker(subject: String, maker: Option<UniqueId>) -> String {
+    maker.map_or(subject.clone(), |maker| format!("{subject} by {maker}"))
+}
+
+/// Splits the parameter `signature` into the HMAC and the maker.
+pub(crate) fn split_maker(signature: &str) -> (&str, Option<UniqueId>) {
+    match signature.split_at_checked(SIGNATURE_DIGITS).map(|(own, maker)| (own, maker.parse())) {
+        Some((own, Ok(maker))) => (own, Some(maker)),
+        _ => (signature, None),
+    }
 }
 
 fn message(mount: &str, expires_unix_s: u64) -> String {

@@ -85,6 +85,7 @@ impl Reviewer {
             && catalog.mounts.ptr_eq(&known.mounts)
             && catalog.identities.ptr_eq(&known.identities)
             && catalog.accounts.ptr_eq(&known.accounts)
+            && catalog.logins.grants.ptr_eq(&known.logins.grants)
             && catalog.link_key == known.link_key
             && countries_version == self.countries_version;
         self.read_ms = read_ms;

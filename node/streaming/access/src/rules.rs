@@ -8,7 +8,9 @@ mod tests;
 
 use std::sync::Arc;
 
-use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, ListenerAccount, MD5_PREFIX, Mount, MountName};
+use autoradio_machine::{
+    Audio, AudioCaller, AudioRefusal, Catalog, ListenerAccount, MD5_PREFIX, Mount, MountName, login::Grant::Links,
+};
 use autoradio_placement::seeded_hash::hash;
 use autoradio_stream::logs::{Grant, Proof};
 use data_encoding::HEXLOWER;
@@ -44,10 +46,6 @@ pub(crate) fn needs_credentials(mount: &Mount) -> bool {
     mount.private || mount.require_account || mount.auth_url.is_some()
 }
 
-pub(crate) fn has_country_rules(mount: &Mount) -> bool {
-    !mount.allow_countries.is_empty() || !mount.deny_countries.is_empty()
-}
-
 /// The rules that apply to one mount: its own, and those of the mounts from which it is derived.
 pub(crate) struct Rules<'a> {
     pub(crate) catalog: &'a Catalog,
@@ -69,7 +67,7 @@ impl<'a> Rules<'a> {
 
     /// Applies the country lists. A listener whose country is unknown passes a deny list, but not an allow list.
     pub(crate) fn check_country(&self, look_up: impl FnOnce() -> Country) -> Result<(), Denial> {
-        if !self.any(has_country_rules) {
+        if !self.any(Mount::has_country_rules) {
             return Ok(());
         }
         let country = look_up();
@@ -78,10 +76,13 @@ impl<'a> Rules<'a> {
         let excludes = |mount: &Mount| {
             is_in(&mount.deny_countries) || !(mount.allow_countries.is_empty() || is_in(&mount.allow_countries))
         };
-        match (self.any(excludes), country) {
-            (false, _) => Ok(()),
-            (true, Country::NoDatabase) => Err(Denial::NoCountryDatabase),
-            (true, _) => Err(Denial::Country),
+        match country {
+            // Earlier releases stored deny lists without a database. An upgrade must not close those mounts.
+            Country::NoDatabase if self.any(excludes) || self.catalog.has_country_database() => {
+                Err(Denial::NoCountryDatabase)
+            }
+            _ if self.any(excludes) => Err(Denial::Country),
+            _ => Ok(()),
         }
     }
 
@@ -90,8 +91,9 @@ impl<'a> Rules<'a> {
     pub(crate) fn is_satisfied(&self, index: usize, proofs: &[Proof]) -> bool {
         let (name, mount) = self.mounts[index];
         let satisfies = |proof: &Proof| match proof {
-            Proof::Link { mount: signed, key_id, only } => {
+            Proof::Link { mount: signed, key_id, only, maker } => {
                 mount.private
+                    && maker.is_none_or(|id| self.catalog.logins.maker(&Links(signed.clone(), id)).is_some())
                     && (only.is_empty() || only.contains(&self.catalog.mount_id(name)))
                     && self.key_id == Some(*key_id)
                     && self.mounts[..=index].iter().any(|(name, _)| *name == signed)

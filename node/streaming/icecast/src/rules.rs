@@ -261,7 +261,7 @@ fn mounts(
                 // Listeners stay on the relay when the feed starts, because moving them would be audible.
                 doc.leaf("fallback-override", config.dialect.pick(("0", "none")));
             }
-            let is_hidden = !is_offered || visibility::is_hidden(catalog, name);
+            let is_hidden = !is_offered || !visibility::is_listed(catalog, name);
             doc.leaf("hidden", if is_hidden { "1" } else { "0" });
             let is_public = config.has_directory && visibility::is_public(catalog, name);
             doc.leaf("public", if is_public { "1" } else { "0" });

@@ -64,7 +64,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// The defaults for a build in the folder `build`. `AUTORADIO_BIN_DIR` may name other programs.
+    /// The defaults for a build in the folder `build`. `AUTORADIO_BIN_DIR` may name other programs, and
+    /// `AUTORADIO_LOG_LEVEL` another log level.
     #[must_use]
     pub fn new(build: &std::path::Path) -> Self {
         let programs = std::env::var_os("AUTORADIO_BIN_DIR").map_or_else(|| build.into(), PathBuf::from);
@@ -72,7 +73,7 @@ impl Options {
             programs,
             shim: build.join("examples/libshim.so"),
             episodes: 10,
-            log_level: "info".into(),
+            log_level: std::env::var("AUTORADIO_LOG_LEVEL").unwrap_or_else(|_| "info".into()),
             playout: false,
             shows: false,
             programme: false,

@@ -88,6 +88,14 @@ impl Hosts {
         split_output(&self.testbed.exec(Host::Client, &line))
     }
 
+    /// Whether node `n`'s peer port accepts HTTP/2 without TLS from the client host.
+    #[must_use]
+    pub fn accepts_plaintext(&self, n: usize) -> bool {
+        let url = format!("http://{}:2380/", Host::Node(n).ip());
+        let line = ["curl", "--silent", "--max-time", "3", "--http2-prior-knowledge", &url];
+        self.testbed.exec(Host::Client, &line).status.success()
+    }
+
     /// Creates a join token on node `n` and writes it to a file.
     #[must_use]
     pub fn token_file(&self, n: usize, name: &str) -> PathBuf {

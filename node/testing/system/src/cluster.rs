@@ -214,10 +214,10 @@ impl Cluster {
         let ip = Host::Node(n).ip();
         // Pass the domain only to `init`. Other nodes and later starts get it from the cluster.
         let domain = if verb == ["init"] { " --domain=radio.test" } else { "" };
-        let liquidsoap = if self.has_liquidsoap_option(n) { " --liquidsoap=off" } else { "" };
+        let supported = self.supported_options(n);
         let defaults = format!(
             "--peer-ip={ip} --public-ip={ip} --max-clients=5000 \
-             --listen-client-urls=http://127.0.0.1:2379,http://{ip}:2379{domain}{liquidsoap}"
+             --listen-client-urls=http://127.0.0.1:2379,http://{ip}:2379{domain}{supported}"
         );
         let mut line = vec![self.program(n, "autoradio-node").display().to_string()];
         line.extend(verb.iter().map(|&word| word.to_owned()));
@@ -225,12 +225,14 @@ impl Cluster {
         line
     }
 
-    /// Whether node `n`'s version has the `--liquidsoap` option. The first release does not.
-    fn has_liquidsoap_option(&self, n: usize) -> bool {
-        self.versions.get(&n).is_none_or(|folder| {
-            let help = self.exec(n, &[&folder.join("autoradio-node").display().to_string(), "run", "--help"]).1;
-            help.contains("--liquidsoap")
-        })
+    /// The options of the tests that node `n`'s version has, each after a space.
+    fn supported_options(&self, n: usize) -> String {
+        let help =
+            |folder: &PathBuf| self.exec(n, &[&folder.join("autoradio-node").display().to_string(), "run", "--help"]).1;
+        let help = self.versions.get(&n).map(help);
+        let options = [(" --liquidsoap", "off".to_owned()), (" --trusted-networks", Host::Client.ip())].into_iter();
+        let supported = options.filter(|(name, _)| help.as_ref().is_none_or(|help| help.contains(name)));
+        Vec::from_iter(supported.map(|(name, value)| format!("{name}={value}"))).concat()
     }
 
     /// Starts node `n` with a subcommand and a new log file.

@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use self::{
-    Who::{ClientPort, Listeners, Nobody, Operators, OwnDj, OwnersOnClientPort, PanelUsers},
+    Who::{ClientPort, Listeners, Nobody, Operators, OwnDj, OwnersOnClientPort},
     station::{COPY, Caller, Kind, OWN, PRIVATE, Station, api_path},
 };
 
@@ -27,9 +27,7 @@ enum Who {
     Listeners,
     Operators,
     OwnDj,
-    /// Operators, who can log in to a panel only while auth is on.
-    PanelUsers,
-    /// Operators. While auth is off, everybody is an owner on the client port.
+    /// Operators. While auth is off, everybody in a trusted network is an owner on the client port.
     ClientPort,
     OwnersOnClientPort,
 }
@@ -42,7 +40,6 @@ impl Who {
             Listeners => matches!(kind, Kind::LinkHolder | Kind::Subscriber),
             Operators => is_operator,
             OwnDj => kind == Kind::Dj,
-            PanelUsers => is_operator && is_auth_on,
             ClientPort => is_operator || !is_auth_on,
             OwnersOnClientPort => kind == Kind::Owner || !is_auth_on,
         }
@@ -101,7 +98,7 @@ const WAYS: &[(&str, Who, Try)] = &[
     ("Episodes/ReadShowAudio", ClientPort, Try::RpcEpisode),
     ("the local Icecast", Nobody, Try::LocalIcecast),
     ("/admin/moveclients", Nobody, Try::BeMoved),
-    ("/admin/fallbacks", PanelUsers, Try::PanelFallback),
+    ("/admin/fallbacks", Operators, Try::PanelFallback),
     ("PATCH mounts/{mount}", Operators, Try::Api("PATCH mounts/dj%2Fown", r#"{"settings": {"fallback": ["{mount}"]}}"#)),
     ("PATCH mounts/{mount}", Operators, Try::Api("PATCH mounts/dj%2Fidle", r#"{"settings": {"record_s": 60}}"#)),
     ("POST mounts", Operators, Try::Api("POST mounts",

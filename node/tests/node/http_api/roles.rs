@@ -163,6 +163,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE alerts/{id}", Owner, 204, ""),
     ("GET users", Owner, 200, ""),
     ("POST users", Owner, 201, r#"{"name": "{name}", "role": "viewer"}"#),
+    ("PATCH users/{name}", Owner, 200, r#"{"role": "operator", "prefixes": ["/a/", "/b/"]}"#),
     ("POST users/{name}/password", Owner, 200, ""),
     ("POST invitations", Owner, 201, r#"{"name": "{name}"}"#),
     ("GET invitations", Owner, 200, ""),

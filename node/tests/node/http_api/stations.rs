@@ -10,7 +10,7 @@ use crate::support::{Cluster, TIMEOUT, eventually};
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\x02";
 
 /// Repeats an upload until it has a final state, or fails.
-async fn upload(client: &Client, line: &str, file: &[u8]) -> super::Reply {
+pub(super) async fn upload(client: &Client, line: &str, file: &[u8]) -> super::Reply {
     loop {
         let reply = client.raw(&format!("{line}&bytes={}", file.len()), &[], file.into()).await;
         if reply.status != 200 || !["receiving", "measuring"].contains(&text(&reply.expect(200)["state"])) {
@@ -20,7 +20,7 @@ async fn upload(client: &Client, line: &str, file: &[u8]) -> super::Reply {
 }
 
 /// Requests a page outside the API, without a login.
-async fn public(client: &Client, path: &str) -> (u16, Vec<u8>) {
+pub(super) async fn public(client: &Client, path: &str) -> (u16, Vec<u8>) {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let (mut stream, mut response) =
         (tokio::net::TcpStream::connect(client.address).await.expect("the port is open"), Vec::new());

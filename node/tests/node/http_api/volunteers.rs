@@ -82,11 +82,11 @@ async fn deleting_an_owner_ends_their_invitations_and_lists_their_lasting_grants
     assert_eq!(kinds, ["api-token", "api-token", "user", "source-password", "dj"]);
     tokens[2].call("GET users").await.expect(200);
 
-    owner.call("DELETE users/olga").await.expect(204);
+    owner.call("DELETE users/olga?revoke_tokens=false").await.expect(204);
     tokens[2].call("GET users").await.expect(200);
     assert_eq!(owner.call("GET users/olga/grants").await.expect(200), grants);
-    owner.call("DELETE users/olga").await.expect(404);
-    owner.call("DELETE users/olga?revoke_tokens=true").await.expect(204);
+    owner.call("DELETE users/olga?revoke_tokens=false").await.expect(404);
+    owner.call("DELETE users/olga").await.expect(204);
     owner.call("DELETE users/stranger?revoke_tokens=true").await.expect(404);
     for client in tokens {
         client.call("GET users").await.expect(401);

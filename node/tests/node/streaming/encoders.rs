@@ -24,7 +24,7 @@ async fn unplayable_format_is_refused_with_the_reason() {
     sender.write_all(b"RIFF\0\0\0\0WAVEfmt ").await.unwrap();
     let answer = read_to(&mut sender, "never").await;
     assert!(answer.contains(" 415 ") && answer.contains("the source sends WAV"), "{answer}");
-    wait_for_page(context, &mounted, "/status.json", r#""refused":"the source sends WAV"#).await;
+    wait_for_page(context, &mounted, "/status.json", r#""refused":"the last source was rejected"#).await;
     wait_for_page(context, &mounted, "/live", " 404 ").await;
     cluster.shutdown().await;
 }

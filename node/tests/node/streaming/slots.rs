@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use autoradio_machine::MountName;
 use autoradio_placement::failover::fallback::has_waiting_source;
-use autoradio_proto::admin::{CreateDjRequest, DjInfo, DjSettings, EditDjRequest};
+use autoradio_proto::admin::{
+    ApplyMountsRequest, CreateDjRequest, DjInfo, DjSettings, EditDjRequest, WantedDj, WantedDjs, WantedMount,
+    ops_client::OpsClient,
+};
 use jiff::{Timestamp, tz::TimeZone};
 use tokio::task::JoinHandle;
 use tonic::Code;
@@ -74,6 +77,30 @@ async fn early_dj_waits_and_replaces_a_source_of_equal_priority_for_the_slot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn guesses_are_limited_only_for_a_password_that_a_dj_has_chosen() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let own = create(context, "/live", MountSettings::default()).await;
+    let ben = add_dj(context, "ben", "daily 00:00-24:00", None).await;
+    let password_hash = autoradio_cluster::password::hash("a chosen password".into()).await.unwrap();
+    let items = vec![WantedDj { name: "anna".into(), password_hash, ..Default::default() }];
+    let mounts = vec![WantedMount { name: "/live".into(), djs: Some(WantedDjs { items }), ..Default::default() }];
+    let mut ops = OpsClient::connect(context.config.client_urls[0].clone()).await.unwrap();
+    ops.apply_mounts(ApplyMountsRequest { mounts, ..Default::default() }).await.unwrap();
+    let put = async |login: String| {
+        round_trip(context, &format!("PUT /live HTTP/1.1\r\nAuthorization: {login}\r\n\r\n")).await
+    };
+    for name in ["anna", "ben"].repeat(5) {
+        assert!(put(basic_authorization(name, "wrong")).await.contains(" 401 "));
+    }
+    assert!(put(basic_authorization("anna", "a chosen password")).await.contains("too many wrong passwords"));
+    for login in [own, ben] {
+        assert!(!get_as(context, &login, "/admin/metadata?mount=/live&mode=updinfo&song=a").await.contains(" 503 "));
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn edit_changes_the_slots_and_keeps_the_password() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
@@ -104,6 +131,8 @@ async fn edit_changes_the_slots_and_keeps_the_password() {
     let settings = edited.settings.clone().map(|settings| DjSettings { priority: Some(5), ..settings });
     assert_eq!(raised, Ok(DjInfo { priority: 5, settings, ..edited }));
     assert!(edit(context, "anna", clear("slots", slots(&[]))).await.unwrap().slots.is_empty());
+    assert!(round_trip(context, &put).await.contains(" 403 Outside your time slot"), "a DJ without times has no time");
+    edit(context, "anna", change(DjSettings { any_time: Some(true), ..Default::default() })).await.unwrap();
     source(context, &login, "/live", "").await;
     cluster.shutdown().await;
 }

@@ -299,7 +299,7 @@ async fn manageauth_changes_accounts_as_in_icecast() {
         assert!(deleted.contains("User deleted"), "{deleted}");
     }
     assert!(context.raft.catalog().accounts.is_empty());
-    assert!(node.get("/status.json").await.contains("\"protected\":true"));
+    assert!(!node.get("/status.json").await.contains("\"/a\""), "the mount stays protected, and so unlisted");
     cluster.shutdown().await;
 }
 
@@ -333,7 +333,7 @@ async fn hidden_mount_plays_but_is_on_no_public_page() {
     create(context, "/open", fallback).await;
     node.wait_for("/open", "playing", "fallback").await;
     // The mount's AAC sibling has a problem, because this cluster has no transcoder.
-    let is_withheld = async || node.get("/status.json").await.contains("only by radioctl status").then_some(());
+    let is_withheld = async || node.get("/status.json").await.contains("radioctl status describes them").then_some(());
     eventually("the problem is withheld", is_withheld).await;
     for page in
         "/status.json /status-json.xsl /metrics /healthz /stats?mount=/open /stats?mount=/open&json=1".split(' ')

@@ -6,7 +6,7 @@ use autoradio_access::Access;
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
 use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
-use autoradio_icy::forwarded::TrustedProxy;
+use autoradio_icy::forwarded::TrustedNetwork;
 use autoradio_library::Library;
 use autoradio_runtime::{
     connection_limits::FairLimiter, open_files::ConnectionLimits, problems::Problems, supervisor::Supervisor,
@@ -35,7 +35,7 @@ pub struct Config {
     /// The maximum number of listeners.
     pub max_clients: u32,
     /// Proxies whose `X-Forwarded-For` and PROXY headers are trusted.
-    pub trusted_proxies: Vec<TrustedProxy>,
+    pub trusted_proxies: Vec<TrustedNetwork>,
     /// The connection limits, by kind of connection.
     pub connection_limits: ConnectionLimits,
 }

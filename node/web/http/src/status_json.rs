@@ -1,18 +1,19 @@
-//! Renders `/status.json`. The page is public, so it leaves out hidden mounts and the addresses of sources.
+//! Renders `/status.json`. The page is public, so it leaves out hidden and protected mounts, the addresses of sources,
+//! and all text that may quote an error.
 
 use autoradio_description::StreamDescription;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
     label::{compare_names, node_label, sorted_labels},
-    mounts::visibility::{is_hidden, is_protected, is_public, public_problems},
+    mounts::visibility::{is_listed, is_protected, is_public},
     nodes::{
         eligibility::{eligibility, is_alive},
         reach::{BlockedPort, find_blocked},
     },
     replication::log_holders::LogHolders,
     status::{
-        health::{HealthStatus, public_health, without_majority},
+        health::{Health, HealthStatus, public_health, without_majority},
         playing::{Playing, playing},
     },
 };
@@ -38,7 +39,7 @@ pub struct Status {
 pub struct ClusterStatus {
     /// `healthy`, `degraded` or `unavailable`.
     pub health: HealthStatus,
-    /// Current problems, each with advice on how to fix it.
+    /// Fixed sentences about the current problems.
     pub problems: Vec<String>,
     /// The store's revision.
     pub revision: i64,
@@ -118,7 +119,7 @@ pub struct MountStatus {
     pub listeners: u64,
     /// The current title.
     pub title: Title,
-    /// Why a source was refused, if that happened recently.
+    /// Present if a source was refused recently.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// The nodes that hold the mount's log.
@@ -130,9 +131,13 @@ pub struct MountStatus {
 }
 
 impl MountStatus {
-    /// Removes the fallback's name if the fallback is a hidden mount.
+    /// Removes what may name or describe something private.
     pub(crate) fn into_public(mut self, catalog: &Catalog) -> Self {
-        self.playing.name.take_if(|name| MountName::parse(name).is_ok_and(|name| is_hidden(catalog, &name)));
+        self.playing.name.take_if(|name| !MountName::parse(name).is_ok_and(|name| is_listed(catalog, &name)));
+        self.refused = self.refused.map(|_| "the last source was rejected".into());
+        if self.protected {
+            self.title = Title::default();
+        }
         self
     }
 }
@@ -146,7 +151,7 @@ pub fn status(view: &ClusterView) -> Status {
     let alive_nodes = || nodes.iter().filter(|n| n.is_alive);
     let cluster = ClusterStatus {
         health: health.status,
-        problems: public_problems(&view.catalog, health.messages()),
+        problems: public_problems(&health, &nodes),
         revision: view.catalog.revision,
         leader: view.leader.map(|id| node_label(view, id)),
         has_quorum: view.quorum,
@@ -157,9 +162,18 @@ pub fn status(view: &ClusterView) -> Status {
         listeners: alive_nodes().map(|n| u64::from(n.listeners)).sum(),
         sent_bits_per_s: alive_nodes().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),
     };
-    let shown = view.catalog.mounts.iter().filter(|(name, _)| !is_hidden(&view.catalog, name));
+    let shown = view.catalog.mounts.iter().filter(|(name, _)| is_listed(&view.catalog, name));
     let mounts = shown.map(|(name, mount)| mount_status(view, &logs, name, mount).into_public(&view.catalog)).collect();
     Status { api_version: "v1", cluster, nodes, mounts }
+}
+
+/// The real texts quote URLs, paths and the errors of other programs.
+fn public_problems(health: &Health, nodes: &[NodeStatus]) -> Vec<String> {
+    let no_majority = (health.status == HealthStatus::Unavailable).then(|| "The cluster has no majority.".to_owned());
+    let unreachable = nodes.iter().filter(|node| !node.is_alive).map(|node| format!("{} is unreachable.", node.name));
+    let others =
+        (!health.messages().is_empty()).then(|| "There are problems; radioctl status describes them.".to_owned());
+    no_majority.into_iter().chain(unreachable).chain(others).collect()
 }
 
 /// Renders `/status.json`, with a trailing newline.
@@ -191,7 +205,10 @@ fn node_status(view: &ClusterView, closed: &[BlockedPort], id: NodeId) -> NodeSt
         max_clients: public.max_clients,
         sent_bits_per_s: report.load.sent_bytes_per_s.saturating_mul(8),
         bandwidth_bits_per_s: u64::from(public.bwlimit_mbit_per_s) * 1_000_000,
-        icecast: report.load.icecast.clone(),
+        icecast: match report.load.icecast.as_str() {
+            state @ ("" | "off" | "running") => state.into(),
+            _ => "not running".into(),
+        },
         unreached_by: unreached_by(view, closed, id),
     }
 }

@@ -11,7 +11,7 @@ const SUMMARY_CHARS_MAX: usize = 600;
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
+    #[error("private keys cannot be shared until the nodes use TLS; radioctl cluster secure shows what they wait for")]
     NoPeerTls,
     #[error("cannot get the cluster's encryption key: {0}")]
     NoKey(#[from] MemberRequestError),

@@ -244,6 +244,7 @@ fn auth_change(auth: &Auth, command: &AuthCommand) -> Option<Change> {
         AuthCommand::RoleRevoke { role, key, range_end } => {
             change("permission taken from role", role, range(key, range_end), none())
         }
+        AuthCommand::KeepGrants { user } => change("user's tokens and links kept", user, none(), none()),
         AuthCommand::Authenticate { .. }
         | AuthCommand::TokensUsed { .. }
         | AuthCommand::TokensExpired { .. }

@@ -99,6 +99,7 @@ impl Auth {
                 }
                 Ok(())
             }
+            AuthCommand::KeepGrants { .. } => Ok(()),
             AuthCommand::All(_) => Err(AuthRefusal::InvalidManagement),
         }
     }
@@ -110,7 +111,7 @@ impl Auth {
         Ok(())
     }
 
-    fn change_role(&mut self, name: &str, change: impl FnOnce(&mut Role) -> AuthResult) -> AuthResult {
+    pub(super) fn change_role(&mut self, name: &str, change: impl FnOnce(&mut Role) -> AuthResult) -> AuthResult {
         let role = Arc::make_mut(&mut self.state.roles).get_mut(name).ok_or(AuthRefusal::RoleNotFound)?;
         change(role)?;
         Arc::make_mut(&mut self.by_role).insert(name.to_owned(), RoleRanges::from_role(role));
@@ -206,7 +207,7 @@ impl Auth {
         self.bump_revision()
     }
 
-    fn delete_role(&mut self, role: &str) -> AuthResult {
+    pub(super) fn delete_role(&mut self, role: &str) -> AuthResult {
         if self.state.enabled && role == ROOT {
             return Err(AuthRefusal::InvalidManagement);
         }
@@ -240,9 +241,6 @@ impl Auth {
     }
 
     fn authenticate(&mut self, index: LogIndex, user: &str, token: &TokenHash, checked_revision: u64) -> AuthResult {
-        if !self.state.enabled {
-            return Err(AuthRefusal::NotEnabled);
-        }
         // Reject the login if users or roles have changed since the password was checked, because that password may no
         // longer be valid.
         if checked_revision != self.state.revision {

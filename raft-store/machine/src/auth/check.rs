@@ -43,14 +43,18 @@ fn denied(refusal: AuthRefusal) -> Refusal {
 impl Machine {
     /// Whether the caller's permissions are checked at all.
     fn is_checked(&self, who: &CallerIdentity) -> bool {
-        self.auth.state.enabled || matches!(who, CallerIdentity::Login { .. })
+        match who {
+            CallerIdentity::Login { .. } => true,
+            CallerIdentity::User { .. } => self.accepts_logins(),
+            _ => self.auth.state.enabled,
+        }
     }
 
     /// Returns the user whose permissions apply, or `None` if the caller may do everything.
     fn restricted_user(&self, who: &CallerIdentity) -> Result<Option<Cow<'_, User>>, Refusal> {
         let name = match who {
             CallerIdentity::Login { hash, .. } => return self.restricted_login(hash),
-            _ if !self.auth.state.enabled => return Ok(None),
+            _ if !self.is_checked(who) => return Ok(None),
             CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => return Ok(None),
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
             CallerIdentity::User { auth_revision, .. } if *auth_revision < self.auth.state.revision => {
@@ -105,7 +109,7 @@ impl Machine {
     fn check_root(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         let is_root = match who {
             CallerIdentity::Login { hash, .. } => self.restricted_login(hash)?.is_none(),
-            _ if !self.auth.state.enabled => true,
+            _ if !self.is_checked(who) => true,
             CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => true,
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
             CallerIdentity::User { name, .. } => {
@@ -118,7 +122,7 @@ impl Machine {
     fn check_authenticated(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         match who {
             CallerIdentity::Login { hash, .. } => self.restricted_login(hash).map(drop),
-            _ if !self.auth.state.enabled => Ok(()),
+            _ if !self.is_checked(who) => Ok(()),
             CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => Ok(()),
             CallerIdentity::Nobody => Err(denied(AuthRefusal::UserEmpty)),
             // Deny a name that belongs to no user. Such a name can come from a client certificate.
@@ -130,7 +134,7 @@ impl Machine {
     /// Resolves credentials to an identity at the current auth revision.
     ///
     /// # Errors
-    /// `InvalidToken`, if auth is enabled and the token is unknown, or if a session or an API token has ended.
+    /// `InvalidToken`, if an auth token is unknown, or if a session or an API token has ended.
     pub fn identify(&self, credentials: &Credentials) -> Result<CallerIdentity, Refusal> {
         let state = &self.auth.state;
         let user = |name: &String| CallerIdentity::User { name: name.clone(), auth_revision: state.revision };
@@ -140,14 +144,18 @@ impl Machine {
             Credentials::Panel(mount) => {
                 Ok(CallerIdentity::Panel { mount: mount.clone(), name: format!("panel of {mount}") })
             }
-            Credentials::CommonName(name) => Ok(user(name)),
+            // As in etcd, any trusted certificate has all rights while auth is disabled.
+            Credentials::CommonName(name) if !state.enabled => Ok(CallerIdentity::Trusted { name: name.clone() }),
+            Credentials::Password(_) | Credentials::RequiredToken(_) if !self.accepts_logins() => {
+                Err(denied(AuthRefusal::InvalidToken))
+            }
+            Credentials::CommonName(name) | Credentials::Password(name) => Ok(user(name)),
             Credentials::Login(hash) => {
                 let name = self.catalog.logins.audit_name(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
                 Ok(CallerIdentity::Login { hash: hash.clone(), name })
             }
-            // As in etcd, tokens are ignored while auth is disabled.
             Credentials::Token(_) if !state.enabled => Ok(CallerIdentity::Nobody),
-            Credentials::Token(hash) => {
+            Credentials::Token(hash) | Credentials::RequiredToken(hash) => {
                 let token = state.tokens.get(hash).ok_or(denied(AuthRefusal::InvalidToken))?;
                 Ok(user(&token.user))
             }
@@ -224,6 +232,7 @@ impl Machine {
             Command::Login(LoginCommand::InviteDj { invitation, .. }) => {
                 self.check_range(who, &invitation.mount.key(), b"", true)
             }
+            Command::Login(LoginCommand::StartLinks { mount, .. }) => self.check_range(who, &mount.key(), b"", true),
             // All other commands, including future ones, require root.
             _ => self.check_root(who),
         }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, MountName, login::SecretHash};
+use crate::{Command, Level, MountName, login::SecretHash};
 
 /// Length of [`TokenHash`].
 pub const TOKEN_HASH_BYTES: usize = 32;
@@ -17,8 +17,12 @@ pub enum Credentials {
     /// No credentials.
     #[default]
     None,
-    /// The hash of an auth token.
+    /// The hash of an auth token. As in etcd, it is ignored while auth is disabled.
     Token(TokenHash),
+    /// The hash of the auth token of a caller who has no rights without it.
+    RequiredToken(TokenHash),
+    /// A user whose password the node has verified. Their roles apply even while auth is disabled.
+    Password(String),
     /// The common name of a verified client certificate, which is used as the user name.
     CommonName(String),
     /// A caller that the operating system or the node itself has authenticated. It may do everything.
@@ -219,4 +223,22 @@ pub enum AuthCommand {
     },
     /// Apply several changes atomically. Cannot be nested.
     All(#[serde(deserialize_with = "crate::codec::nested")] Vec<AuthCommand>),
+    /// Among the changes of an [`AuthCommand::All`] that delete or lock out a user, keep that user's API tokens and
+    /// signed links. Needs [`Level::ELEVENTH`].
+    KeepGrants { user: String },
+}
+
+impl AuthCommand {
+    /// The single changes that the command consists of.
+    pub(crate) fn parts(&self) -> Vec<&Self> {
+        match self {
+            Self::All(commands) => commands.iter().flat_map(Self::parts).collect(),
+            other => vec![other],
+        }
+    }
+
+    pub(crate) fn level(&self) -> Level {
+        let keeps_grants = self.parts().iter().any(|part| matches!(part, Self::KeepGrants { .. }));
+        if keeps_grants { Level::ELEVENTH } else { Level::FIRST }
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::MountIdentity;
+use super::{FallbackGrant, MountIdentity};
 use crate::{MountName, SharedMap};
 
 pub(super) type Identities = SharedMap<MountName, Arc<MountIdentity>>;
@@ -20,6 +20,35 @@ pub(super) fn reach<'a>(all: &'a Identities, start: &'a MountName) -> BTreeSet<&
         }
     }
     seen
+}
+
+/// Takes the protected audio of `closed` from the fallbacks of the mounts for which `is_affected` holds. Returns the
+/// mounts that have lost it.
+pub(super) fn withdraw_from_fallbacks(
+    closed: &MountName,
+    all: &mut Identities,
+    is_affected: impl Fn(&MountName) -> bool,
+) -> Vec<MountName> {
+    let before = all.clone();
+    let withdrawn = BTreeSet::from_iter(Chain::of(&before, closed).0.into_iter().map(|(name, _)| name));
+    let is_protected = |name: &&MountName| before.get(*name).is_some_and(|it| it.is_protected);
+    let mut players = Vec::new();
+    for (name, old) in before.iter().filter(|(name, it)| !it.fallbacks.is_empty() && is_affected(name)) {
+        let mut new = MountIdentity::clone(old);
+        for (fallback, grant) in &mut new.fallbacks {
+            let reached = reach(&before, fallback);
+            if reached.contains(closed) {
+                let kept = reached.into_iter().filter(is_protected);
+                let kept = kept.filter(|it| !withdrawn.contains(it) && old.is_granted(fallback, it));
+                *grant = FallbackGrant::Mounts(kept.cloned().collect());
+            }
+        }
+        if new != **old {
+            all.insert(name.clone(), new.into());
+            players.push(name.clone());
+        }
+    }
+    players
 }
 
 /// A mount, followed by the existing mounts from which it is transcoded.

@@ -10,7 +10,7 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use super::{
     FallbackGrant, Identity, MountIdentity, UniqueId,
-    graph::{Chain, Identities, reach},
+    graph::{Chain, Identities, reach, withdraw_from_fallbacks},
     key, mount_in,
 };
 use crate::{
@@ -71,6 +71,9 @@ impl Machine {
                 written.insert(name.clone());
             }
         }
+        if self.level >= Level::ELEVENTH {
+            written.extend(self.withdraw_private_audio(&changed, &before, &mut after));
+        }
         for name in &written {
             let Some(mut identity) = after.get(name).map(|it| MountIdentity::clone(it)) else {
                 self.store.delete(&key(name));
@@ -84,6 +87,42 @@ impl Machine {
             }
             self.put_identity(name, &identity);
         }
+    }
+
+    /// Ends the fallbacks that would newly pass audio from a mount that needs credentials to one that needs none.
+    /// Returns the mounts that have lost a fallback.
+    fn withdraw_private_audio(
+        &self,
+        changed: &BTreeSet<MountName>,
+        before: &Identities,
+        after: &mut Identities,
+    ) -> Vec<MountName> {
+        let needs_credentials =
+            |json: &[u8]| serde_json::from_slice(json).is_ok_and(|it: ListenerRules| it.needs_credentials());
+        let (now, mut players) = (after.clone(), Vec::new());
+        let was_private = |name: &MountName| {
+            let is_own =
+                |name: &MountName| self.store.committed(&name.key()).is_some_and(|it| needs_credentials(it.value));
+            Chain::of(before, name).0.iter().any(|(name, it)| it.is_protected && is_own(name))
+        };
+        let is_private = |name: &MountName| {
+            let is_own = |name: &MountName| self.store.get(&name.key()).is_some_and(|it| needs_credentials(it.value));
+            Chain::of(&now, name).0.iter().any(|(name, it)| it.is_protected && is_own(name))
+        };
+        for name in changed.iter().filter(|name| before.contains_key(*name) && now.contains_key(*name)) {
+            match (was_private(name), is_private(name)) {
+                (false, true) => players.extend(withdraw_from_fallbacks(name, after, |it| !is_private(it))),
+                (true, false) => {
+                    let is_opened = |it: &MountName| was_private(it) && !is_private(it);
+                    let reached = now.keys().filter(|it| is_opened(it)).flat_map(|it| reach(&now, it));
+                    for closed in BTreeSet::from_iter(reached.filter(|it| is_private(it))) {
+                        players.extend(withdraw_from_fallbacks(closed, after, is_opened));
+                    }
+                }
+                _ => {}
+            }
+        }
+        players
     }
 
     /// Gives the existing mounts and DJs their identities, when the cluster reaches [`Level::EIGHTH`]. They keep the

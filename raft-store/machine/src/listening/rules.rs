@@ -29,6 +29,27 @@ impl Mount {
             || self.max_listen_time_ms.is_some()
     }
 
+    #[must_use]
+    pub fn has_country_rules(&self) -> bool {
+        !self.allow_countries.is_empty() || !self.deny_countries.is_empty()
+    }
+
+    /// Whether the DJ has weekly slots or a show.
+    #[must_use]
+    pub fn has_times_for(&self, name: &str) -> bool {
+        self.djs.get(name).is_some_and(|dj| !dj.slots.is_empty()) || self.shows.iter().any(|show| show.has_dj(name))
+    }
+
+    /// Settles [`crate::Dj::any_time`] after an edit. A DJ who has lost their last time has none, unless the edit chooses
+    /// otherwise.
+    pub fn settle_dj_times(&mut self, before: &Self) {
+        for name in Vec::from_iter(self.djs.keys().cloned()) {
+            let (has_times, had_times) = (self.has_times_for(&name), before.has_times_for(&name));
+            let Some(dj) = self.djs.get_mut(&name) else { continue };
+            dj.any_time = (!has_times && !dj.any_time.unwrap_or(!had_times)).then_some(false);
+        }
+    }
+
     pub(crate) fn check_listener_rules(&self) -> Result<(), InvalidValue> {
         check_duration("max_listen_time_ms", self.max_listen_time_ms, Self::MAX_LISTEN_TIME_MS)?;
         for (field, url) in [("auth_url", &self.auth_url), ("auth_remove_url", &self.auth_remove_url)] {

@@ -4,7 +4,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, DjInvitation, Invitation, Link, RecordKind, SecretHash, Session, Subject, revocation};
-use crate::{AuthRefusal, Level, LogIndex, Machine, Refusal, Response, quota::VERSION_BYTES, values};
+use crate::{
+    AuthRefusal, Level, LogIndex, Machine, MountName, Refusal, Response, UniqueId, quota::VERSION_BYTES, values,
+};
 
 /// Maximum number of sessions, which take a few megabytes. A further login ends the oldest session.
 pub const SESSIONS_MAX: usize = 5_000;
@@ -83,6 +85,9 @@ pub enum LoginCommand {
         /// The new invitation.
         invitation: DjInvitation,
     },
+    /// Give the caller's user an id for their signed links to a mount, unless they have one. Needs write access to the
+    /// mount.
+    StartLinks { mount: MountName, id: UniqueId },
 }
 
 impl LoginCommand {
@@ -94,6 +99,7 @@ impl LoginCommand {
             }
             Self::Invite { .. } | Self::ChoosePassword { .. } => Level::EIGHTH,
             Self::InviteDj { .. } => Level::NINTH,
+            Self::StartLinks { .. } => Level::ELEVENTH,
         }
     }
 
@@ -136,6 +142,8 @@ impl Machine {
             }
             LoginCommand::Invite { hash, invitation } => self.invite(hash, invitation)?,
             LoginCommand::InviteDj { hash, invitation } => self.invite_dj(hash, invitation)?,
+            // The id is stored as the record of a grant.
+            LoginCommand::StartLinks { .. } => {}
             LoginCommand::ChoosePassword { user, password_hash, proof } => {
                 self.choose_password(index, user, password_hash, proof)?;
             }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{LoginCommand, Proof, RecordKind, SecretHash, revocation::dj_password_hashes};
 use crate::{
-    AuthCommand, Caller, CallerIdentity, Command, Level, Machine, MountName, TokenId, TokenState, TrustCommand, User,
+    AuthCommand, CallerIdentity, Command, Level, Machine, MountName, TokenId, TokenState, TrustCommand, UniqueId, User,
     listening::ListeningKey,
     schema::{self, KeyKind},
     values,
@@ -35,6 +35,8 @@ pub enum Grant {
     /// The listener accounts that the named maker has added to a mount. An import would otherwise need a record for
     /// each account.
     Listeners(MountName, String),
+    /// A user's signed links to a mount. They carry this id, and work only while this record exists.
+    Links(MountName, UniqueId),
 }
 
 impl Grant {
@@ -92,21 +94,19 @@ fn passwords(name: &MountName, mount: Option<&[u8]>) -> BTreeMap<Grant, String> 
     djs.chain([(Grant::SourcePassword(name.clone()), password_hash)]).collect()
 }
 
-fn parts(command: &AuthCommand) -> Vec<&AuthCommand> {
-    match command {
-        AuthCommand::All(commands) => commands.iter().flat_map(parts).collect(),
-        other => vec![other],
-    }
-}
-
 impl Machine {
     /// Identifies the maker of what a command grants. Call it before the command runs, which may end the caller's
     /// session.
     pub(crate) fn maker_of(&self, command: &Command) -> Option<Maker> {
         let Command::As(attributed) = command else { return None };
-        let (logins, Caller { who, .. }) = (&self.catalog.logins, &attributed.caller);
+        Some(self.as_maker(&attributed.caller.who))
+    }
+
+    #[must_use]
+    pub fn as_maker(&self, who: &CallerIdentity) -> Maker {
+        let logins = &self.catalog.logins;
         let (user, token) = match who {
-            CallerIdentity::User { name, .. } if self.auth_enabled() => (Some(name.clone()), None),
+            CallerIdentity::User { name, .. } if self.accepts_logins() => (Some(name.clone()), None),
             CallerIdentity::Login { hash, .. } => match logins.sessions.get(hash) {
                 Some(session) => (session.subject.user().map(str::to_owned), None),
                 None => {
@@ -115,7 +115,7 @@ impl Machine {
             },
             _ => (None, None),
         };
-        Some(Maker { name: who.name().to_owned(), user, token })
+        Maker { name: who.name().to_owned(), user, token }
     }
 
     /// Updates the records after a command has succeeded, before its changes are committed.
@@ -142,9 +142,15 @@ impl Machine {
                 }
                 locked_out.push(user);
             }
+            Command::Login(LoginCommand::StartLinks { mount, id }) => {
+                let user = maker.and_then(|maker| maker.user.as_deref());
+                if user.is_some_and(|user| self.catalog.logins.link_id(mount, user).is_none()) {
+                    self.record(Grant::Links(mount.clone(), *id), maker);
+                }
+            }
             Command::Login(_) => {}
             Command::Auth(change) => {
-                for part in parts(change) {
+                for part in change.parts() {
                     match part {
                         AuthCommand::UserAdd { name, .. } => self.record(Grant::User(name.clone()), maker),
                         AuthCommand::UserPassword { name, .. } => {
@@ -165,6 +171,7 @@ impl Machine {
             _ => return self.record_mount_passwords(maker),
         }
         let at_ms = if let Command::As(attributed) = command { attributed.caller.at_ms } else { 0 };
+        self.end_lasting_grants(command.inner(), maker);
         self.end_one_time_grants(&locked_out, may_have_lost_owner, at_ms);
         self.forget_ended_grants();
     }
@@ -264,6 +271,8 @@ impl Machine {
             Grant::Listeners(mount, _) => self.store.get(&mount.key()).is_some(),
             // The change of the mount deletes these.
             Grant::SourcePassword(_) | Grant::Dj(..) => true,
+            // These return with a mount that is restored.
+            Grant::Links(..) => true,
         };
         let ended = self.catalog.logins.grants.iter().filter(|(_, record)| !exists(&record.grant));
         for key in Vec::from_iter(ended.map(|(id, _)| RecordKind::Grant.key(id))) {

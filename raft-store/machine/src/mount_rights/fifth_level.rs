@@ -40,6 +40,12 @@ pub(crate) struct ListenerRules {
     max_listen_time_ms: Option<u32>,
 }
 
+impl ListenerRules {
+    pub(crate) fn needs_credentials(&self) -> bool {
+        self.private || self.require_account || self.auth_url.is_some()
+    }
+}
+
 impl GuardedSettings {
     fn is_protected(&self) -> bool {
         self.rules != ListenerRules::default()

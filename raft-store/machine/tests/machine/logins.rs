@@ -1,6 +1,7 @@
 //! Console sessions, login links and API tokens.
 
 mod djs;
+mod eleventh_level;
 mod grants;
 
 use autoradio_machine::{login::*, *};

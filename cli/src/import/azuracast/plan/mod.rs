@@ -21,7 +21,7 @@ use autoradio_proto::admin::{AddAlertRequest, AddUserRequest, BanInfo, HookInfo}
 use url::Url;
 
 pub(super) use self::{
-    mounts::mount_names,
+    mounts::{main_name, mount_names},
     people::{LONG_AGO_MS, users},
     remainder::installation_notes,
     times::Zone,
@@ -51,11 +51,13 @@ pub(super) struct Context<'a> {
     pub(super) standby: Option<&'a Standby>,
     /// The library's id for each of AzuraCast's tracks that it has. In a dry run, a track to be uploaded has none.
     pub(super) tracks: &'a BTreeMap<u32, Option<String>>,
+    /// The mount to which the music of each storage location belongs. Shared music has an empty name.
+    pub(super) owners: &'a BTreeMap<u32, String>,
     /// The uploaded cover of each podcast, by the podcast's id.
     pub(super) covers: &'a BTreeMap<String, String>,
 }
 
-/// An item that is added once, and never changed afterwards.
+/// An item that is added once. Only a user is changed afterwards.
 #[derive(Clone, Debug)]
 pub(super) enum Addition {
     Ban(BanInfo),
@@ -79,6 +81,8 @@ pub(super) struct StationPlan {
     pub(super) additions: Vec<PlannedAddition>,
     /// The show of each podcast, by the podcast's id.
     pub(super) podcast_shows: BTreeMap<String, Id>,
+    /// The rules that cannot be enforced, in one sentence each.
+    pub(super) refused: BTreeSet<String>,
 }
 
 struct Planner<'a> {
@@ -109,11 +113,16 @@ pub(super) fn station<'a>(context: Context<'a>, station: &'a Station, notes: &'a
     let programme = planner.add_playlists();
     planner.add_mounts(&programme);
     planner.add_djs();
+    planner.end_removed_djs(&prefix);
     planner.add_podcasts();
     planner.add_aliases();
     planner.add_bans();
     planner.add_hooks();
     planner.note_remainder();
+    let owner = context.owners.get(&station.media_location).cloned().unwrap_or_default();
+    for item in planner.plan.items.iter_mut().filter(|item| matches!(item.id.kind, Kind::Playlist | Kind::Download)) {
+        item.owner.clone_from(context.cluster.owners.get(&item.id).unwrap_or(&owner));
+    }
     // A remote playlist has added its show before the mount.
     planner.plan.items.sort_by_key(|item| !matches!(item.id.kind, Kind::Playlist | Kind::Download | Kind::Mount));
     planner.plan

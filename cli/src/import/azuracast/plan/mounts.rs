@@ -37,7 +37,13 @@ fn can_play(mount: &Mount) -> bool {
     has_programme(mount) && matches!(mount.format.as_str(), "mp3" | "aac" | "opus")
 }
 
-/// The mount with the highest bit rate is the best source for the others. An earlier import's choice comes first,
+/// Whether listeners need a login, by the mount's Icecast configuration or by the station's.
+fn is_protected(station: &Station, mount: &Mount) -> bool {
+    let own = station.frontend.text("custom_config");
+    mount.has_login || (own.to_lowercase().contains("authentication") && own.contains(&mount.name))
+}
+
+/// The public mount with the highest bit rate is the best source for the others. An earlier import's choice comes first,
 /// because that mount has the DJs, the shows and the episodes.
 fn main_mount<'a>(station: &'a Station, recorded: &[Entry]) -> Option<&'a Mount> {
     let was_main = |mount: &Mount| {
@@ -48,7 +54,7 @@ fn main_mount<'a>(station: &'a Station, recorded: &[Entry]) -> Option<&'a Mount>
         .mounts
         .iter()
         .filter(|it| can_play(it))
-        .max_by_key(|it| (was_main(it), it.bitrate_kbit_per_s, it.is_default))
+        .max_by_key(|it| (was_main(it), !is_protected(station, it), it.bitrate_kbit_per_s, it.is_default))
 }
 
 /// Whether any of the station's mounts needs the programme.
@@ -56,7 +62,7 @@ fn needs_added_mount(station: &Station) -> bool {
     !station.mounts.iter().any(can_play) && (station.mounts.is_empty() || station.mounts.iter().any(has_programme))
 }
 
-pub(super) fn main_name(station: &Station, recorded: &[Entry]) -> String {
+pub(in super::super) fn main_name(station: &Station, recorded: &[Entry]) -> String {
     let first = station.mounts.first().filter(|_| !needs_added_mount(station));
     path(station, main_mount(station, recorded).or(first).map_or(ADDED_MOUNT, |mount| &mount.name))
 }
@@ -103,6 +109,39 @@ impl Planner<'_> {
         }
     }
 
+    /// The mounts that are transcoded from a private one are private too, so closing it could end the public programme.
+    fn becomes_private(&mut self, mount: &Mount, name: &str) -> bool {
+        let station = self.station;
+        let has_public_copy = station.mounts.iter().any(|it| has_programme(it) && !is_protected(station, it));
+        if !is_protected(station, mount) || name != self.main || !has_public_copy {
+            return is_protected(station, mount);
+        }
+        let present = self.context.cluster.items.get(&Id::new(Kind::Mount, name));
+        let is_open = present.is_some_and(|fields| fields.get("private") != Some(&true.into()));
+        let (state, fix) = match is_open {
+            true => ("It stays open, so that they stay on air.", ", and then make it private"),
+            false => ("They are private too.", ""),
+        };
+        self.plan.refused.insert(format!(
+            "{name} requires a login in AzuraCast, but public mounts are transcoded from it. {state} Give them a source \
+            of their own{fix}."
+        ));
+        !is_open
+    }
+
+    fn banned_countries(&mut self) -> Vec<String> {
+        let countries = self.station.frontend.list("banned_countries");
+        if countries.is_empty() || self.context.cluster.setting("country-database").is_some() {
+            return countries;
+        }
+        self.plan.refused.insert(format!(
+            "The banned countries of {} are refused, because no rule can be enforced without a database. Run radioctl \
+            cluster set country-database FILE, and import again.",
+            self.station.short_name
+        ));
+        Vec::new()
+    }
+
     /// The settings that do not depend on the mount's source.
     fn description(&mut self, mount: &Mount, name: &str) -> MountSettings {
         let (station, is_standby) = (self.station, self.context.standby.is_some());
@@ -110,10 +149,10 @@ impl Planner<'_> {
             .map(|text| self.fitted("", &text::one_line(text), TEXT_BYTES_MAX));
         // A hidden mount hides those that are transcoded from it.
         let is_visible = mount.is_visible || (name == self.main && station.mounts.iter().any(|it| it.is_visible));
+        let is_protected = self.becomes_private(mount, name);
         let fallback = station.mounts.iter().find(|it| it.name == mount.fallback_mount && it.name != mount.name);
         // A copy of the programme falls silent together with the mount from which it is transcoded.
         let is_own_copy = name == self.main && fallback.is_some_and(has_programme);
-        let deny_countries = station.frontend.list("banned_countries");
         for (applies, text) in [
             (
                 is_visible != mount.is_visible,
@@ -132,8 +171,9 @@ impl Planner<'_> {
                 "To list it in a directory, run radioctl cluster set directory URL.",
             ),
             (
-                !deny_countries.is_empty() && self.context.cluster.setting("country-database").is_none(),
-                "Its banned countries can listen until you run radioctl cluster set country-database FILE.",
+                is_protected,
+                "It requires a login in AzuraCast, so it is private here. Admit its listeners with radioctl listener \
+                import or radioctl link.",
             ),
             (
                 !mount.intro_path.is_empty(),
@@ -148,8 +188,7 @@ impl Planner<'_> {
             (is_own_copy, "Its fallback plays the same programme, so it is left out."),
             (
                 mount.has_custom_config,
-                "Its own Icecast configuration is not imported, so a login that it requires is not required \
-                here. Set the equivalents with radioctl edit-mount MOUNT.",
+                "Its own Icecast configuration is not imported. Set the equivalents with radioctl edit-mount MOUNT.",
             ),
             (
                 !mount.custom_listen_url.is_empty(),
@@ -166,11 +205,12 @@ impl Planner<'_> {
             description,
             genre,
             url,
-            hidden: Some(!is_visible || !station.enable_public_page),
+            hidden: Some(!is_visible || !station.enable_public_page || is_protected),
+            private: is_protected.then_some(true),
             public: Some(mount.is_public && !is_standby),
             max_listeners: station.frontend.number("max_listeners").filter(|count| *count > 0),
             max_listen_time_ms: Some(mount.max_listener_duration_s.saturating_mul(1_000)).filter(|ms| *ms > 0),
-            deny_countries,
+            deny_countries: self.banned_countries(),
             fallback: Vec::from_iter(fallback.filter(|_| !is_own_copy).map(|other| path(station, &other.name))),
             ..MountSettings::default()
         }
@@ -179,7 +219,7 @@ impl Planner<'_> {
     fn set_source(&mut self, settings: &mut MountSettings, mount: &Mount, name: &str, programme: &Programme) {
         let relay = |urls: Vec<String>| (!urls.is_empty()).then(|| RelaySettings { urls, ..RelaySettings::default() });
         let standby = self.context.standby;
-        if can_play(mount) && (name == self.main || standby.is_some()) {
+        if can_play(mount) && name == self.main {
             if let Some(excess) = programme.playlists.get(PLAYLISTS_MAX..).filter(|excess| !excess.is_empty()) {
                 self.note(
                     "",

@@ -3,10 +3,11 @@
 use autoradio_azuracast::{Database, Schedule, Station, User};
 use autoradio_machine::BanTarget;
 use autoradio_proto::admin::{AddUserRequest, BanInfo, DjSettings, ShowSettings};
+use serde_json::Value;
 
 use super::{Addition, PlannedAddition, Planner, mounts, text, times};
 use crate::import::azuracast::{
-    item::{Id, Item, Kind, PASSWORD, Scope, fields_of, sha256},
+    item::{Fields, Id, Item, Kind, PASSWORD, Scope, fields_of, sha256},
     notes::Notes,
 };
 
@@ -74,6 +75,27 @@ impl Planner<'_> {
                     &ShowSettings { djs, ..Default::default() },
                 );
             }
+        }
+    }
+
+    /// Ends the access of the DJs whom an earlier import has brought, and who are no longer in AzuraCast.
+    pub(super) fn end_removed_djs(&mut self, prefix: &str) {
+        let (record, cluster) = (self.context.record, self.context.cluster);
+        for (key, entry) in
+            record.below(prefix).filter(|(_, it)| it.id.kind == Kind::Dj && cluster.items.contains_key(&it.id))
+        {
+            if self.plan.items.iter().any(|item| item.id == entry.id) {
+                continue;
+            }
+            // The other settings stay as they are.
+            let mut fields = Fields::from_iter(entry.settings().map(|name| (name.clone(), Value::Null)));
+            fields.insert("until_ms".into(), LONG_AGO_MS.into());
+            self.notes.about(
+                &entry.id,
+                "The DJ is no longer in AzuraCast, so their access has ended. To restore it, run radioctl dj edit MOUNT \
+                NAME --clear until.",
+            );
+            self.plan.items.push(Item::new(key.into(), entry.id, fields));
         }
     }
 

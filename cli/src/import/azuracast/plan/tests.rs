@@ -47,6 +47,7 @@ impl Planned {
             zone: &zone,
             standby: standby.as_ref(),
             tracks: &tracks,
+            owners: &BTreeMap::new(),
             covers,
         };
         let plan = super::station(context, stations.last().unwrap(), &mut notes);
@@ -219,7 +220,7 @@ fn vorbis_station_gets_a_mount_for_its_playlists() {
 }
 
 #[test]
-fn standby_relays_every_mount_and_repeats_nothing_that_azuracast_does() {
+fn standby_relays_the_main_mount_and_repeats_nothing_that_azuracast_does() {
     let mut backup = backup();
     backup.row(
         "station_mounts",
@@ -235,9 +236,10 @@ fn standby_relays_every_mount_and_repeats_nothing_that_azuracast_does() {
     backup.schedule(2, 1200, 1300, "", &json!({}));
     backup.row("station_webhooks", json!({"station_id": 1, "type": "tunein", "config": {"partner_key": "a&b"}}));
     let (standby, moved) = (Planned::new(&backup, &Cluster::default(), Some("https://az.test")), Planned::of(&backup));
-    let low = standby.get(Kind::Mount, "/listen/one/low.aac");
-    assert_eq!(low["relay"]["urls"], json!(["https://az.test/listen/one/low.aac", "http://az.test:8000/low.aac"]));
-    assert_eq!((&low["playlist"], &low["public"]), (&json!(["p"]), &json!(false)));
+    let (main, low) = (standby.get(Kind::Mount, MAIN), standby.get(Kind::Mount, "/listen/one/low.aac"));
+    assert_eq!(main["relay"]["urls"], json!(["https://az.test/listen/one/radio.mp3", "http://az.test:8000/radio.mp3"]));
+    assert_eq!((&main["playlist"], &low["public"]), (&json!(["p"]), &json!(false)));
+    assert_eq!(low["transcode"]["source"], MAIN);
     assert!(standby.get(Kind::Show, "r").is_null() && standby.plan.additions.is_empty());
     moved.has(Kind::Mount, "/listen/one/low.aac", &json!({"relay": null, "playlist": null, "public": true}));
     moved.has(Kind::Show, "r", &json!({"relay_urls": ["http://r.test/"]}));

@@ -1,4 +1,5 @@
 //! Adds bans, hooks, alerts and users. Each is added once, so that it stays as it is edited or deleted here.
+//! `users` follows the changes of users.
 
 use autoradio_proto::admin::{MountChange, alerts_client::AlertsClient, people_client::PeopleClient};
 use tonic::Code;

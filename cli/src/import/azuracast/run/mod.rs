@@ -1,7 +1,7 @@
 //! Brings a backup into the cluster, or previews that.
 //!
-//! Each step needs the one before it: the tracks, then each station's configuration, then its episodes. Bans come
-//! before the mounts. The record is saved along the way, so that another run continues where this one stopped.
+//! Each step needs the one before it: the bans, the mounts, the tracks, the rest of each station, and its episodes.
+//! The record is saved along the way, so that another run continues where this one stopped.
 
 mod additions;
 mod episodes;
@@ -9,6 +9,7 @@ mod files;
 mod report;
 mod station;
 mod tracks;
+mod users;
 
 use std::{
     cell::RefCell,
@@ -30,7 +31,7 @@ use super::{
     cluster::Cluster,
     item::{Id, Kind, Scope, sha256},
     notes::Notes,
-    plan::{self, Context, Standby, Zone},
+    plan::{self, Context, Standby, StationPlan, Zone},
     record::{Entry, Record},
     unreadable,
 };
@@ -118,37 +119,55 @@ impl Import<'_> {
         let (database, stations) = (&self.job.backup.database, &self.job.stations);
         let zone = Zone::choose(&cluster, stations, Timestamp::now(), &mut self.notes.borrow_mut());
         self.set_zone(&zone).await?;
+        // Tracks need the mount to which they belong.
+        for station in stations.iter().filter(|_| !self.job.dry_run) {
+            let owner = tracks.owners.get(&station.media_location).filter(|owner| !owner.is_empty());
+            if owner.is_some_and(|owner| !cluster.items.contains_key(&Id::new(Kind::Mount, owner))) {
+                let mut plan = self.plan(station, &cluster, &zone, &tracks, &BTreeMap::new(), &mut Notes::default());
+                plan.additions.retain(|it| it.id.kind == Kind::Ban);
+                plan.items.retain(|item| item.id.kind == Kind::Mount);
+                let unchanged = self.report.borrow().unchanged;
+                self.add_bans(plan.additions, &cluster).await?;
+                Box::pin(self.bring_station(plan.items, &mut cluster, &BTreeSet::new())).await?;
+                self.report.borrow_mut().unchanged = unchanged;
+            }
+        }
+        let early = self.report.borrow().count_new();
         Box::pin(self.bring_tracks(&tracks)).await?;
-        let covers = Box::pin(self.upload_podcast_covers(&cluster)).await?;
-        let (ids, mut shows) = (tracks.ids(), BTreeMap::new());
+        let (covers, mut shows) = (Box::pin(self.upload_podcast_covers(&cluster)).await?, BTreeMap::new());
         for station in stations {
-            let standby = self.job.standby.as_ref();
-            let plan = {
-                let record = &self.record.borrow();
-                let context = Context {
-                    database,
-                    cluster: &cluster,
-                    record,
-                    zone: &zone,
-                    standby,
-                    tracks: &ids,
-                    covers: &covers,
-                };
-                plan::station(context, station, &mut self.notes.borrow_mut())
-            };
+            let plan = self.plan(station, &cluster, &zone, &tracks, &covers, &mut self.notes.borrow_mut());
             let (bans, others) = plan.additions.into_iter().partition(|it| it.id.kind == Kind::Ban);
+            self.report.borrow_mut().refused.extend(plan.refused);
             self.add_bans(bans, &cluster).await?;
+            Box::pin(self.follow_source_passwords(&plan.items, &cluster)).await?;
             let present = Box::pin(self.bring_station(plan.items, &mut cluster, &tracks.all_ids())).await?;
             Box::pin(self.add_each(others, &cluster)).await?;
             shows.extend(plan.podcast_shows.into_iter().filter(|(_, show)| present.contains(show)));
         }
+        self.report.borrow_mut().merge_into_new_mounts(early);
         let users = plan::users(database, stations, &mut self.notes.borrow_mut());
-        Box::pin(self.add_each(users, &cluster)).await?;
+        Box::pin(self.bring_users(users, &cluster)).await?;
         Box::pin(self.bring_covers(&tracks)).await?;
         let episodes = Box::pin(self.bring_episodes(&shows, &cluster)).await?;
         self.note_leftovers(&cluster, &tracks, &episodes);
         plan::installation_notes(database, &mut self.notes.borrow_mut());
         Ok(())
+    }
+
+    fn plan(
+        &self,
+        station: &Station,
+        cluster: &Cluster,
+        zone: &Zone,
+        tracks: &tracks::Tracks,
+        covers: &BTreeMap<String, String>,
+        notes: &mut Notes,
+    ) -> StationPlan {
+        let (database, record, standby) = (&self.job.backup.database, &self.record.borrow(), self.job.standby.as_ref());
+        let context =
+            Context { database, cluster, record, zone, standby, tracks: &tracks.ids(), owners: &tracks.owners, covers };
+        plan::station(context, station, notes)
     }
 
     async fn call<C: RpcClient, T>(

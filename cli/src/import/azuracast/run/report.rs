@@ -64,7 +64,34 @@ pub(super) struct Report {
     pub(super) settings: Vec<SettingChange>,
     /// The items that a node has rejected.
     pub(super) left_out: Vec<Id>,
+    /// The rules that cannot be enforced.
+    pub(super) refused: Vec<String>,
     pub(super) files: Files,
+}
+
+impl Report {
+    /// The numbers of changes and of bans so far.
+    pub(super) fn count_new(&self) -> (usize, usize) {
+        (self.changes.len(), self.bans.len())
+    }
+
+    /// Shows each of the first mounts, which were created before their tracks, in one change. Those mounts and the first
+    /// bans no longer count as unchanged.
+    pub(super) fn merge_into_new_mounts(&mut self, (changes, mut counted_twice): (usize, usize)) {
+        let mut later = self.changes.split_off(changes);
+        for created in &mut self.changes {
+            let Some(at) = later.iter().position(|it| it.kind.is_empty() && it.name == created.name) else {
+                counted_twice += 1;
+                continue;
+            };
+            for setting in later.remove(at).settings {
+                created.settings.retain(|it| it.name != setting.name);
+                created.settings.push(SettingChange { old: String::new(), ..setting });
+            }
+        }
+        self.changes.append(&mut later);
+        self.unchanged = self.unchanged.saturating_sub(u32::try_from(counted_twice).unwrap_or(u32::MAX));
+    }
 }
 
 /// Puts a new alias on one line, because a station has dozens.
@@ -78,7 +105,7 @@ fn shortened(mut change: MountChange) -> MountChange {
 
 impl Import<'_> {
     pub(super) fn outcome(&self, error: Option<CliError>) -> Outcome {
-        let (Report { changes, unchanged, bans, settings, left_out, files }, notes) =
+        let (Report { changes, unchanged, bans, settings, mut left_out, refused, files }, notes) =
             (self.report.take(), self.notes.take());
         let exit = match error.as_ref().map(CliError::exit) {
             None => Exit::Ok,
@@ -88,8 +115,11 @@ impl Import<'_> {
         let failure = error.map(|error| format!("{error}; import again to continue")).unwrap_or_default();
         let folders =
             self.job.backup.media_folders.values().map(|folder| format!("read files from {}", folder.display()));
+        left_out.sort();
+        left_out.dedup();
         let lost = left_out.iter().filter(|id| matches!(id.kind, Kind::Mount | Kind::Alias | Kind::Dj));
         let mut must_change = Vec::from_iter(lost.map(|id| format!("The {id} is not imported; see its note.")));
+        must_change.extend(refused);
         must_change.extend(self.job.standby.iter().map(|_| {
             "Listeners use this cluster's name instead of \
             AzuraCast's, with the same paths. DJs stay with AzuraCast."

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::MountName;
-use autoradio_proto::admin::{ApplyMountsReply, ApplyMountsRequest, MountChange, SettingChange};
+use autoradio_proto::admin::{
+    ApplyMountsReply, ApplyMountsRequest, MountChange, SettingChange, WantedDjs, WantedMount,
+};
 use autoradio_text::plural;
 use serde_json::Value;
 
@@ -88,6 +90,29 @@ impl Import<'_> {
             self.settle(&mut changes, cluster).await?;
         }
         Ok(changes.into_iter().map(|change| change.item.id).collect())
+    }
+
+    /// Gives AzuraCast's source password to the mounts of earlier imports. The node keeps one that was generated here.
+    pub(super) async fn follow_source_passwords(&self, items: &[Item], cluster: &Cluster) -> Result<(), CliError> {
+        let is_imported = |item: &&Item| {
+            item.id.kind == Kind::Mount
+                && cluster.items.contains_key(&item.id)
+                && self.record.borrow().get(&item.key).is_some()
+        };
+        // With a list of DJs and without settings, a mount keeps its settings.
+        let mounts = Vec::from_iter(items.iter().filter(is_imported).map(|item| WantedMount {
+            name: item.id.name.clone(),
+            password: item.secret.clone(),
+            follows_password: true,
+            djs: Some(WantedDjs::default()),
+            ..WantedMount::default()
+        }));
+        if mounts.is_empty() {
+            return Ok(());
+        }
+        let reply = self.apply(ApplyMountsRequest { mounts, dry_run: self.job.dry_run, ..Default::default() }).await?;
+        self.report.borrow_mut().changes.extend(reply.changes);
+        if reply.failure.is_empty() { Ok(()) } else { Err(CliError::Usage(reply.failure)) }
     }
 
     async fn apply(&self, request: ApplyMountsRequest) -> Result<ApplyMountsReply, CliError> {

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use autoradio_azuracast::{Media, StoredFile};
+use autoradio_azuracast::{Media, Station, StoredFile};
 use autoradio_proto::admin::{EditTrackRequest, ListTracksRequest, SetCoverRequest, TrackInfo, UploadTrackRequest};
 use autoradio_text::unicode;
 
@@ -20,6 +20,7 @@ use crate::{
         COMMAND,
         changes::{DELETED_NOTE, note_conflicts},
         item::{Fields, Id, Kind, Scope, library_path, settings_of},
+        plan::main_name,
         plan::tracks::{AUDIO, COVER, current_fields, edit_fields, file_value, library_folder, wanted_fields},
         record::Entry,
     },
@@ -34,6 +35,8 @@ struct Job {
     key: String,
     /// Its path in the library.
     path: String,
+    /// The mount to which a new track belongs; empty if it is shared.
+    owner: String,
     /// The file, if it must be uploaded or compared with the track that has its path.
     upload: Option<StoredFile>,
     cover: Option<StoredFile>,
@@ -45,6 +48,8 @@ pub(super) struct Tracks {
     jobs: Vec<Job>,
     /// All tracks of the library, by id.
     library: RefCell<BTreeMap<String, TrackInfo>>,
+    /// The mount to which the music of each storage location belongs.
+    pub(super) owners: BTreeMap<u32, String>,
     is_preview: bool,
 }
 
@@ -82,17 +87,20 @@ impl Import<'_> {
     pub(super) async fn plan_tracks(&self) -> Result<Tracks, CliError> {
         let listed = self.session.list_tracks(COMMAND, ListTracksRequest::default()).await?;
         let library = BTreeMap::from_iter(listed.into_iter().map(|track| (track.id.clone(), track)));
-        let shared = library.values().filter(|track| track.mount.is_empty());
+        let owners =
+            BTreeMap::from_iter(self.job.stations.iter().map(|it| (it.media_location, self.owner(it, &library))));
+        let paths = library.values().flat_map(|it| it.paths.iter().map(move |path| (path, it)));
         let by_path =
-            BTreeMap::from_iter(shared.flat_map(|it| it.paths.iter().map(move |path| (unicode::composed(path), it))));
+            BTreeMap::from_iter(paths.map(|(path, it)| ((it.mount.clone(), unicode::composed(path).into_owned()), it)));
         let (database, mut jobs) = (&self.job.backup.database, Vec::new());
         let is_selected = |media: &Media| self.job.stations.iter().any(|it| it.media_location == media.location);
         for (id, media) in database.media.iter().filter(|(_, media)| is_selected(media)) {
             let path = library_path(&library_folder(database, media.location), &media.path);
             let key = Scope::Location(media.location).key(Kind::Track, id);
-            let (entry, at_path) = (self.entry(&key), by_path.get(path.as_str()).copied());
+            let owner = owners.get(&media.location).cloned().unwrap_or_default();
+            let (entry, at_path) = (self.entry(&key), by_path.get(&(owner.clone(), path.clone())).copied());
             let track = entry.as_ref().and_then(|entry| library.get(&entry.id.name));
-            let job = Job { media: *id, key, path, upload: None, cover: None, id: RefCell::default() };
+            let job = Job { media: *id, key, path, owner, upload: None, cover: None, id: RefCell::default() };
             if entry.is_some() && track.or(at_path).is_none() && !self.job.overwrite {
                 self.note(format!("track {}", job.path), DELETED_NOTE);
                 continue;
@@ -100,7 +108,27 @@ impl Import<'_> {
             jobs.extend(self.plan_track(job, media, entry.filter(|_| track.is_some()), track.or(at_path))?);
         }
         drop(by_path);
-        Ok(Tracks { jobs, library: library.into(), is_preview: self.job.dry_run })
+        Ok(Tracks { jobs, library: library.into(), owners, is_preview: self.job.dry_run })
+    }
+
+    /// The mount to which a station's music belongs. Music stays with the mount that has it from an earlier import.
+    fn owner(&self, station: &Station, library: &BTreeMap<String, TrackInfo>) -> String {
+        let (record, location) = (self.record.borrow(), station.media_location);
+        let (of_tracks, of_station) = (Scope::Location(location).prefix(), Scope::Station(station.id).prefix());
+        let earlier = record.below(&of_tracks).find_map(|(_, entry)| Some(library.get(&entry.id.name)?.mount.clone()));
+        let users = self.job.backup.database.stations.iter().filter(|it| it.media_location == location).count();
+        let owner = earlier.unwrap_or_else(|| match users {
+            1 => main_name(station, &Vec::from_iter(record.below(&of_station).map(|(_, entry)| entry))),
+            _ => String::new(),
+        });
+        if owner.is_empty() {
+            self.note(
+                &station.short_name,
+                "Its music is shared with all stations, because AzuraCast shares it, or an earlier import did. To give it \
+                to one, run radioctl library edit --folder FOLDER --give-to MOUNT.",
+            );
+        }
+        owner
     }
 
     /// `entry` is the record of `track`. Returns `None` if there is no audio.
@@ -215,7 +243,8 @@ impl Import<'_> {
             }
             _ => {
                 // New audio goes to the place that the track has now.
-                let (mount, paths) = before.map(|track| (track.mount, track.paths)).unwrap_or_default();
+                let (mount, paths) =
+                    before.map(|track| (track.mount, track.paths)).unwrap_or_else(|| (job.owner.clone(), Vec::new()));
                 let own = paths.iter().find(|path| recorded.as_ref().is_some_and(|entry| entry.path == **path));
                 let path = own.or(paths.first()).unwrap_or(&job.path).clone();
                 let request = UploadTrackRequest { mount, path, ..UploadTrackRequest::default() };

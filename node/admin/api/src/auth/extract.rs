@@ -35,7 +35,7 @@ impl<'a> Connection<'a> {
         if context.view.now().settings.insecure_logins {
             return Ok(());
         }
-        rules::check_encryption(self.client, self.head, &context.http.config.trusted_proxies)
+        logins::check_encryption(self.client, self.head, &context.http.config.trusted_proxies)
             .map_err(|reason| Problem::forbidden(reason.to_string()).with_code("https_required"))
     }
 

@@ -5,7 +5,7 @@ use autoradio_icy::{forwarded::Client, head::RequestHead};
 use autoradio_placement::routing::extra_ports::base_url_for;
 use axum::http::uri::Authority;
 
-use super::rules::{Unencrypted, check_encryption};
+use autoradio_admin::logins::{Unencrypted, check_encryption};
 
 /// A base URL with HTTPS. It keeps the name `host` if this node's certificate covers it, and else names a node.
 pub(crate) fn https_base(context: &Context, host: Option<&str>) -> Option<String> {

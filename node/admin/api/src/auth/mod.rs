@@ -9,7 +9,6 @@ mod extract;
 mod https;
 mod rules;
 mod session;
-mod throttle;
 
 pub(crate) use cors::cors;
 pub use extract::require_login;

@@ -1,61 +1,6 @@
-//! Decides whether a request's connection and origin are safe for credentials. No IO.
+//! Decides whether a request's origin is safe for credentials. No IO.
 
-use autoradio_icy::{
-    forwarded::{Client, TrustedProxy, is_trusted},
-    head::RequestHead,
-};
-
-/// Headers that show that a request has passed through a proxy.
-const PROXY_HEADERS: [&str; 6] =
-    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
-
-/// Why credentials may have crossed a network unencrypted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Unencrypted {
-    #[error(
-        "Logins and API tokens are not accepted over plain HTTP, because others on the network could read them. Use \
-         this node's https:// address. For a link that works without a certificate, run this on the node: radioctl \
-         console. To accept the risk instead, run: radioctl cluster set insecure-logins true"
-    )]
-    Direct,
-    #[error(
-        "Logins and API tokens are not accepted through this proxy, because the node cannot tell whether it uses \
-         HTTPS. Enable HTTPS at the proxy, and add its address to trusted-proxies in /etc/autoradio/autoradio.toml. \
-         To accept the risk instead, run: radioctl cluster set insecure-logins true"
-    )]
-    UntrustedProxy,
-    #[error(
-        "Logins and API tokens are not accepted over plain HTTP, and the proxy reports that this request used it. Use \
-         the proxy's https:// address, or enable HTTPS at the proxy. To accept the risk instead, run: radioctl cluster \
-         set insecure-logins true"
-    )]
-    PlainProxy,
-}
-
-/// Accepts a request that came over HTTPS, from loopback, or through a trusted proxy that does not report plain HTTP.
-pub(super) fn check_encryption(
-    client: &Client,
-    head: &RequestHead,
-    proxies: &[TrustedProxy],
-) -> Result<(), Unencrypted> {
-    if client.is_secure {
-        return Ok(());
-    }
-    let has = |name: &str| head.header(name).is_some();
-    let is_loopback = client.address.ip().to_canonical().is_loopback();
-    if client.is_proxied || is_trusted(proxies, client.address.ip()) {
-        let forwarded = head.header("forwarded").unwrap_or_default().to_ascii_lowercase();
-        let reports_http = has("x-forwarded-proto") || forwarded.contains("proto=");
-        // If the proxy does not name its client, a loopback address is the proxy's own.
-        let is_local = is_loopback && (has("x-forwarded-for") || forwarded.contains("for="));
-        return if reports_http && !is_local { Err(Unencrypted::PlainProxy) } else { Ok(()) };
-    }
-    match (PROXY_HEADERS.into_iter().any(has), is_loopback) {
-        (true, _) => Err(Unencrypted::UntrustedProxy),
-        (false, true) => Ok(()),
-        (false, false) => Err(Unencrypted::Direct),
-    }
-}
+use autoradio_icy::{forwarded::Client, head::RequestHead};
 
 /// Whether a browser sent the request for a page of another origin. Other clients send neither of the two headers.
 pub(super) fn is_cross_origin(client: &Client, head: &RequestHead) -> bool {
@@ -84,12 +29,16 @@ pub(super) fn bearer(head: &RequestHead) -> Option<&str> {
 pub(super) mod tests {
     use std::net::SocketAddr;
 
-    use autoradio_icy::head::{HeadResult, parse_head};
+    use autoradio_admin::logins::{Unencrypted, check_encryption};
+    use autoradio_icy::{
+        forwarded::TrustedNetwork,
+        head::{HeadResult, parse_head},
+    };
 
     use super::*;
 
     /// The trusted proxies: one on another machine, and one on loopback.
-    fn proxies() -> [TrustedProxy; 2] {
+    fn proxies() -> [TrustedNetwork; 2] {
         ["10.0.0.1", "127.0.0.9"].map(|address| address.parse().unwrap())
     }
 

@@ -1,10 +1,6 @@
 //! The routes that start, describe and end a session.
 
-use std::{
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Instant,
-};
+use std::net::IpAddr;
 
 use autoradio_admin::{
     Context,
@@ -13,7 +9,6 @@ use autoradio_admin::{
 use autoradio_icy::forwarded::Client;
 use autoradio_placement::routing::extra_ports::base_url_for;
 use axum::{
-    Extension,
     extract::State,
     http::{StatusCode, header::SET_COOKIE, request::Parts},
     response::{IntoResponse, Response},
@@ -29,7 +24,7 @@ use utoipa::{
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{cookie, extract::Connection, throttle::Throttle};
+use super::{cookie, extract::Connection};
 use crate::web::{Api, Json, Problem};
 
 /// The caller's identity, and the data that the console needs to keep working when a node dies.
@@ -87,20 +82,8 @@ struct PasswordChange {
     password: String,
 }
 
-#[derive(Clone, Default)]
-struct SharedThrottle(Arc<Mutex<Throttle>>);
-
-impl SharedThrottle {
-    fn lock(&self) -> MutexGuard<'_, Throttle> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 pub(crate) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default()
-        .routes(routes!(show, log_in, log_out))
-        .routes(routes!(change_password))
-        .layer(Extension(SharedThrottle::default()))
+    OpenApiRouter::default().routes(routes!(show, log_in, log_out)).routes(routes!(change_password))
 }
 
 /// Show the caller's session or token
@@ -124,7 +107,6 @@ async fn show(State(api): State<Api>, parts: Parts) -> Result<Json<Session>, Pro
     responses((status = 200, description = "The session", body = Session)))]
 async fn log_in(
     State(api): State<Api>,
-    Extension(throttle): Extension<SharedThrottle>,
     parts: Parts,
     body: Result<Json<LoginRequest>, Problem>,
 ) -> Result<Response, Problem> {
@@ -144,7 +126,7 @@ async fn log_in(
         } => {
             require_majority_for_login(&api).await?;
             let attempt = logins::log_in_with_password(raft, &name, &password, mount.as_deref(), from);
-            throttled(&throttle, &name, from, attempt).await?
+            throttled(&api, &name, from, attempt).await?
         }
         LoginRequest {
             username: None,
@@ -193,7 +175,6 @@ async fn log_in(
     responses((status = 200, description = "The new session", body = Session)))]
 async fn change_password(
     State(api): State<Api>,
-    Extension(throttle): Extension<SharedThrottle>,
     parts: Parts,
     body: Result<Json<PasswordChange>, Problem>,
 ) -> Result<Response, Problem> {
@@ -202,7 +183,7 @@ async fn change_password(
     let PasswordChange { current_password, password } = body?.0;
     api.require_majority().await?;
     let attempt = logins::change_password(&api.context.raft, &login, &current_password, &password, from);
-    with_cookie(&api, &connection, &throttled(&throttle, &login.name, from, attempt).await?)
+    with_cookie(&api, &connection, &throttled(&api, &login.name, from, attempt).await?)
 }
 
 /// The response that describes a new session, and sets its cookie.
@@ -229,25 +210,18 @@ fn no_majority(detail: &str) -> Problem {
 
 /// Runs `check`, which verifies a password of `name`, unless too many wrong ones were tried.
 async fn throttled(
-    throttle: &SharedThrottle,
+    api: &Api,
     name: &str,
     from: IpAddr,
     check: impl Future<Output = Result<Login, Status>>,
 ) -> Result<Login, Problem> {
-    let attempt = throttle.lock().admit(name, from, Instant::now()).map_err(|wait| {
-        let wait_s = wait.as_secs() + 1;
-        let detail = format!(
-            "too many wrong passwords; try again in {wait_s} s. An owner can log in at once with: radioctl console"
-        );
-        Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).with_code("throttled").retry_after(wait_s)
+    let is_wrong = |login: &Result<Login, Status>| {
+        login.as_ref().is_err_and(|status| matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied))
+    };
+    let login = api.context.raft.guesses().run(name, from, check, is_wrong).await.map_err(|throttled| {
+        let detail = format!("{throttled}. An owner can log in at once with: radioctl console");
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).with_code("throttled").retry_after(throttled.wait_s)
     })?;
-    let login = check.await;
-    if login.as_ref().is_err_and(|status| matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied)) {
-        // The name is not logged, because people type their password into that field by mistake.
-        tracing::info!(%from, "console login rejected: wrong name or password");
-    } else {
-        throttle.lock().refund(attempt, Instant::now());
-    }
     Ok(login?)
 }
 

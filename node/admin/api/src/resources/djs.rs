@@ -61,7 +61,7 @@ struct NewDj {
     settings: Map<String, Value>,
 }
 
-/// A field that is missing or null stays unchanged. With an empty list of slots, the DJ may send at any time.
+/// A field that is missing or null stays unchanged. A DJ who loses their last slot has no time, unless `any_time` is true.
 #[derive(Deserialize, ToSchema)]
 struct DjChange {
     #[serde(flatten)]

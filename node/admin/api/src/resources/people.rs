@@ -2,8 +2,8 @@
 
 use autoradio_admin::PeopleService;
 use autoradio_proto::admin::{
-    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, GrantInfo, ListUsersRequest, ResetUserPasswordRequest,
-    SetAuthRequest, UserInfo, UserReply, people_server::People,
+    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, EditUserRequest, GrantInfo, ListUsersRequest,
+    ResetUserPasswordRequest, SetAuthRequest, UserInfo, UserReply, people_server::People,
 };
 use axum::{extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ use crate::{
 pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default()
         .routes(routes!(list_users, create_user))
-        .routes(routes!(delete_user))
+        .routes(routes!(edit_user, delete_user))
         .routes(routes!(list_grants))
         .routes(routes!(reset_user_password))
         .routes(routes!(get_auth, set_auth))
@@ -41,7 +41,7 @@ struct NewUser {
     /// `owner`, `operator` or `viewer`.
     #[schema(example = "viewer")]
     role: String,
-    /// The start of the names of an operator's mounts, such as `/dj/`.
+    /// An operator's mount, or the start of the paths of their mounts, such as `/dj/`.
     prefix: Option<String>,
 }
 
@@ -84,6 +84,34 @@ async fn create_user(
     Ok(created(service(&api).add_user(login.request(request)).await?.into_inner().into()))
 }
 
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct UserChange {
+    /// `owner`, `operator` or `viewer`. It replaces all of the user's roles.
+    #[schema(example = "viewer")]
+    role: String,
+    /// An operator's mounts, or the starts of their paths.
+    #[serde(default)]
+    prefixes: Vec<String>,
+}
+
+/// Change a user's role and mounts
+///
+/// The API tokens and signed links that the new role could not make end.
+#[utoipa::path(
+    patch, path = "/users/{name}", tag = "people", params(NamePath), request_body = UserChange,
+    responses((status = 200, description = "The user", body = UserInfo))
+)]
+async fn edit_user(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(user): Path<NamePath>,
+    Json(change): Json<UserChange>,
+) -> Result<Json<UserInfo>, Problem> {
+    let request = EditUserRequest { name: user.name, role: change.role, prefixes: change.prefixes };
+    Ok(Json(service(&api).edit_user(login.request(request)).await?.into_inner().user.unwrap_or_default()))
+}
+
 #[derive(Serialize, ToSchema)]
 struct Grants {
     items: Vec<GrantInfo>,
@@ -91,62 +119,64 @@ struct Grants {
 
 /// List the lasting access that a user has made
 ///
-/// It goes on working after the user is deleted.
+/// API tokens and signed links end with the user. The others go on working.
 #[utoipa::path(
     get, path = "/users/{name}/grants", tag = "people", params(NamePath),
-    responses((status = 200, description = "API tokens, users and passwords", body = Grants))
+    responses((status = 200, description = "API tokens, links, users and passwords", body = Grants))
 )]
 async fn list_grants(
     State(api): State<Api>,
     login: Login,
     Path(user): Path<NamePath>,
 ) -> Result<Json<Grants>, Problem> {
-    let request = DeleteUserRequest { name: user.name, revoke_tokens: false, dry_run: true };
+    let request = DeleteUserRequest { name: user.name, keep_tokens: false, dry_run: true };
     Ok(Json(Grants { items: service(&api).delete_user(login.request(request)).await?.into_inner().grants }))
 }
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct UserDeletion {
-    /// Also revoke the API tokens that the user made.
+struct LockOut {
+    /// `false` keeps the API tokens and signed links that the user made.
     revoke_tokens: Option<bool>,
 }
 
 /// Delete a user
 ///
-/// Their sessions end at every node, and so do the unused links, invitations and join tokens that they made.
-#[utoipa::path(delete, path = "/users/{name}", tag = "people", params(NamePath, UserDeletion), responses((status = 204, description = "Deleted")))]
+/// Their sessions end at every node, and so do the API tokens, links, invitations and join tokens that they made.
+#[utoipa::path(delete, path = "/users/{name}", tag = "people", params(NamePath, LockOut), responses((status = 204, description = "Deleted")))]
 async fn delete_user(
     State(api): State<Api>,
     Writer(login): Writer,
     Path(user): Path<NamePath>,
-    Query(query): Query<UserDeletion>,
+    Query(query): Query<LockOut>,
 ) -> Result<StatusCode, Problem> {
-    let revoke_tokens = query.revoke_tokens.unwrap_or_default();
+    let keep_tokens = query.revoke_tokens == Some(false);
     service(&api)
-        .delete_user(login.request(DeleteUserRequest { name: user.name, revoke_tokens, dry_run: false }))
+        .delete_user(login.request(DeleteUserRequest { name: user.name, keep_tokens, dry_run: false }))
         .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Generate a new password for a user
 #[utoipa::path(
-    post, path = "/users/{name}/password", tag = "people", params(NamePath),
+    post, path = "/users/{name}/password", tag = "people", params(NamePath, LockOut),
     responses((status = 200, description = "The user and their password", body = UserWithPassword))
 )]
 async fn reset_user_password(
     State(api): State<Api>,
     Writer(login): Writer,
     Path(user): Path<NamePath>,
+    Query(query): Query<LockOut>,
 ) -> Result<Json<UserWithPassword>, Problem> {
-    let request = ResetUserPasswordRequest { name: user.name };
+    let keep_tokens = query.revoke_tokens == Some(false);
+    let request = ResetUserPasswordRequest { name: user.name, keep_tokens, ..Default::default() };
     Ok(Json(service(&api).reset_user_password(login.request(request)).await?.into_inner().into()))
 }
 
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct ClientAuth {
-    /// Whether radioctl and etcd clients must log in on port 2379. This API always needs a login.
+    /// Whether the nodes' administrators and trusted networks must log in on port 2379 too. All others always must.
     enabled: bool,
 }
 

@@ -201,6 +201,12 @@ impl Candidate {
         }
     }
 
+    /// Skips a mount or a DJ that somebody has deleted, perhaps to end their access.
+    pub fn skip_unnamed_login(&mut self) {
+        let id = autoradio_text::shell::quote(self.id());
+        self.end(State::Skipped, format!("its old password would work again; to restore it, name it: {id}"));
+    }
+
     pub fn end(&mut self, state: State, note: impl Into<String>) {
         self.state = state;
         self.notes.extend(Some(note.into()).filter(|note| !note.is_empty()));

@@ -70,19 +70,15 @@ impl Edit<'_> {
         }
     }
 
-    /// Returns a restored DJ to their shows. A DJ without a show or a slot may send at any time, so one who would lose
-    /// their only limit is taken out again. Returns whether they stay.
-    fn join_shows(&mut self, item: &DjItem) -> bool {
+    /// Returns a restored DJ to their shows. If those are gone, the DJ has no time.
+    fn join_shows(&mut self, item: &DjItem) {
         let shows = self.mount.shows.iter_mut().filter(|show| item.shows.contains(&show.id));
         for show in shows.filter(|show| !show.has_dj(&item.name) && show.djs.len() < Show::DJS_MAX) {
             show.djs.push(item.name.clone());
         }
-        let is_limited = !item.dj.slots.is_empty() || self.mount.shows.iter().any(|show| show.has_dj(&item.name));
-        if !is_limited && !item.shows.is_empty() {
-            self.mount.djs.remove(&item.name);
-            self.identities.remove(&item.name);
+        if !item.shows.is_empty() && !self.mount.has_times_for(&item.name) {
+            self.mount.djs.entry(item.name.clone()).and_modify(|dj| dj.any_time = Some(false));
         }
-        self.mount.djs.contains_key(&item.name)
     }
 }
 
@@ -111,19 +107,17 @@ pub(super) fn add(
         (State::Skipped, format!("it belongs to an earlier mount that was also named {name}; {fix}"))
     };
     let mut edit = Edit { catalog, name, mount: Mount::clone(stored), identities: BTreeMap::new() };
-    let mut outcomes = Vec::from_iter(parts.iter().map(|part| match &part.content {
+    let outcomes = Vec::from_iter(parts.iter().map(|part| match &part.content {
         Content::Item(Item::Dj(item)) if catalog.is_same_mount(name, item.mount_id) => edit.add_dj(item),
         Content::Item(Item::Show(item)) if catalog.is_same_mount(name, item.mount_id) => edit.add_show(item),
         _ => other_mount(),
     }));
-    for (part, outcome) in parts.iter().zip(&mut outcomes) {
-        if let (Content::Item(Item::Dj(item)), State::Restored) = (&part.content, outcome.0)
-            && !edit.join_shows(item)
-        {
-            let reason = "they could send only during their shows, which are gone; restore a show together with them";
-            *outcome = (State::Skipped, reason.into());
+    for (part, outcome) in parts.iter().zip(&outcomes) {
+        if let (Content::Item(Item::Dj(item)), State::Restored) = (&part.content, outcome.0) {
+            edit.join_shows(item);
         }
     }
+    edit.mount.settle_dj_times(stored);
     let Edit { mount, identities, .. } = edit;
     ((mount != **stored).then(|| RestoredMount::changed(name, &mount, catalog.identity(name), identities)), outcomes)
 }

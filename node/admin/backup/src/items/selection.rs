@@ -66,6 +66,18 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// The positions of the mounts and DJs that `texts` give by their own name or id, and not only by their kind or their mount.
+    #[must_use]
+    pub fn named(items: &[Candidate], texts: &[String]) -> BTreeSet<usize> {
+        let (ids, patterns) = (BTreeSet::from_iter(texts), Vec::from_iter(texts.iter().map(|text| Pattern::new(text))));
+        let is_named = |item: &Candidate| {
+            let names =
+                |it: &Pattern| !it.name.is_empty() && it.name.ends_with(&item.name.to_lowercase()) && it.matches(item);
+            matches!(item.kind, Kind::Mount | Kind::Dj) && (ids.contains(&item.id()) || patterns.iter().any(names))
+        };
+        (0..items.len()).filter(|at| is_named(&items[*at])).collect()
+    }
+
     /// `place` completes the sentence "nothing in … is named".
     ///
     /// # Errors

@@ -89,8 +89,7 @@ const LINKS = {
   list_alerts: { page: ["Alerts", "#/settings/alerts"], help: "operating/alerts.md" },
   list_hooks: { page: ["Webhooks", "#/settings/hooks"], help: "operating/monitoring.md#events-and-webhooks" },
   list_users: { page: ["People", "#/people"], help: "security.md#users-and-roles" },
-  enable_auth: { page: ["People", "#/people"], help: "security.md#enable-authentication" },
-  disable_auth: { page: ["People", "#/people"], help: "security.md#enable-authentication" },
+  disable_auth: { page: ["People", "#/people"], help: "security.md#other-programs" },
   list_api_tokens: { page: ["API tokens", "#/people/tokens"], help: "security.md#api-tokens" },
   revoke_api_token: { page: ["API tokens", "#/people/tokens"], help: "security.md#api-tokens" },
 };

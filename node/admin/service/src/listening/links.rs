@@ -2,10 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use autoradio_access::link;
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, LinkKey, MountName, Op, PutRequest, Right,
-    TxnRequest,
+    Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest,
+    Right, TxnRequest, UniqueId, login::LoginCommand,
 };
 use autoradio_proto::{
     admin::{CreateLinkReply, LinkSecretRequest},
@@ -51,21 +52,38 @@ pub(crate) async fn create(
         let is_usable = |(name, _): &&(&MountName, _)| {
             *name == mount || machine.permit_right(who, mount, &Right::PassOnAudio(name.to_string())).is_ok()
         };
-        Ok((!machine.is_owner(who)).then(|| ruling.iter().take_while(is_usable).count()))
+        let user = machine.as_maker(who).user.filter(|_| machine.level() >= Level::ELEVENTH);
+        Ok(((!machine.is_owner(who)).then(|| ruling.iter().take_while(is_usable).count()), user))
     });
-    let reach = reach.await.map_err(|refusal| from_refusal(&refusal))?;
-    let ids: Vec<_> = ruling.iter().take(reach.unwrap_or(0)).map(|(name, _)| catalog.mount_id(name)).collect();
+    let (reach, user) = reach.await.map_err(|refusal| from_refusal(&refusal))?;
+    let maker = match user {
+        Some(user) => Some(maker_id(raft, caller, mount, &user).await?),
+        None => None,
+    };
+    let ids: Vec<_> = ruling.iter().take(reach.unwrap_or(usize::MAX)).map(|(name, _)| catalog.mount_id(name)).collect();
     let key = match &catalog.link_key {
         Some(key) => key.clone(),
         None => ensure_secret(raft).await?,
     };
     let expires_s = raft.clock().now_ms().div_ceil(1_000) + valid_s;
-    let query = autoradio_access::link::LinkKey::new(key.as_str())
-        .sign(&autoradio_access::link::subject(mount, &ids), expires_s);
+    let query = link::LinkKey::new(key.as_str()).sign(&link::with_maker(link::subject(mount, &ids), maker), expires_s);
+    let query = query + &maker.map(|id| id.to_string()).unwrap_or_default();
     let url = replies::urls(&view_now(context), mount).into_iter().next();
     let url = url.ok_or_else(|| Status::unavailable("no server has opened its HTTP port yet; try again"))?;
     let private = ruling.iter().any(|(_, settings)| settings.private);
     Ok(CreateLinkReply { expires_ms: expires_s * 1_000, private, ..signed_urls(&url, mount, query) })
+}
+
+/// The id of a user's links to a mount. The first link needs a majority, to store it.
+async fn maker_id(raft: &RaftHandle, caller: &Requester, mount: &MountName, user: &str) -> Result<UniqueId, Status> {
+    let stored = || raft.read(|machine| machine.logins().link_id(mount, user));
+    if let Some(id) = stored() {
+        return Ok(id);
+    }
+    let id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);
+    let start = Command::Login(LoginCommand::StartLinks { mount: mount.clone(), id });
+    raft.propose_as(caller, start).await.map_err(|error| from_raft(&error))?;
+    stored().ok_or_else(|| conflict("link"))
 }
 
 /// Builds the reply with the mount's signed URLs. `url` is the mount's stream URL.

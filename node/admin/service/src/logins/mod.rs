@@ -5,6 +5,7 @@
 
 mod authenticate;
 mod console_url;
+mod encryption;
 mod identity;
 mod passwords;
 mod passwords_service;
@@ -15,6 +16,7 @@ mod ticket;
 mod upkeep;
 
 pub use authenticate::{authenticate_bearer, authenticate_cookie, authenticate_ticket};
+pub use encryption::{Unencrypted, check_encryption};
 pub use identity::{Login, LoginKind};
 pub use passwords::{accept_invitation, change_password};
 pub use service::LoginsService;

@@ -64,6 +64,7 @@ async fn propose(context: &Context, caller: &Requester, command: LoginCommand) -
 
 /// Creates the etcd role that a token refers to, unless it is already complete.
 async fn define_role(context: &Context, caller: &Requester, role: &Role) -> Result<(), Status> {
+    context.raft.read(|machine| role.check_not_deleted(machine)).map_err(failure::invalid)?;
     let commands = context.raft.read(|machine| role.missing_definition(machine));
     if commands.is_empty() {
         return Ok(());
@@ -122,7 +123,7 @@ fn find_token<'a>(
 /// The subject of a link that `who` issues. A user's link ends with that user's other sessions.
 fn link_subject(machine: &Machine, who: &CallerIdentity) -> Result<Subject, Status> {
     match who {
-        CallerIdentity::User { name, .. } if machine.auth_enabled() => Ok(Subject::UserLink(name.clone())),
+        CallerIdentity::User { name, .. } if machine.accepts_logins() => Ok(Subject::UserLink(name.clone())),
         CallerIdentity::User { name, .. } | CallerIdentity::Trusted { name } => Ok(Subject::OwnerLink(name.clone())),
         CallerIdentity::Nobody => Ok(Subject::OwnerLink("owner".into())),
         // The link's session would outlive the login that issued it.

@@ -16,7 +16,7 @@ use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Op, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
-    admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
+    admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount},
     failure,
 };
 use tokio::task::spawn_blocking;
@@ -34,7 +34,7 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 pub(super) async fn run(
     context: &Context,
     caller: &Requester,
-    request: ApplyMountsRequest,
+    mut request: ApplyMountsRequest,
 ) -> Result<ApplyMountsReply, Status> {
     let (wanted, dry_run) = (request.mounts.len(), request.dry_run);
     if wanted > APPLY_MOUNTS_MAX {
@@ -43,6 +43,9 @@ pub(super) async fn run(
     }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
+    for wanted in request.mounts.iter_mut().filter(|wanted| wanted.follows_password) {
+        wanted.follows_password = has_other_password(&catalog, wanted).await?;
+    }
     let has_shows = request.mounts.iter().any(|mount| mount.shows.is_some());
     let clock = if has_shows || request.playlists.is_some() { Some(shows::clock(context).await?) } else { None };
     // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
@@ -67,6 +70,14 @@ pub(super) async fn run(
         reply.warnings.extend(Box::pin(crate::expiry::after_episodes(context, &catalog)).await);
     }
     Ok(reply)
+}
+
+/// Whether the mount exists with a password that was given to it, and that differs from the wanted one.
+async fn has_other_password(catalog: &Catalog, wanted: &WantedMount) -> Result<bool, Status> {
+    let mount = catalog.mounts.get(&crate::service::parse(&wanted.name)?).filter(|_| !wanted.password.is_empty());
+    let Some(mount) = mount.filter(|mount| !password::is_quick(&mount.password_hash)) else { return Ok(false) };
+    let is_same = password::check(&mount.password_hash, &wanted.password, None).await;
+    Ok(!is_same.map_err(|busy| Status::unavailable(busy.to_string()))?)
 }
 
 /// Checks what the catalog does not show: the uploaded files.

@@ -65,7 +65,7 @@ fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount
     let djs = mount.djs.iter().map(|(name, dj)| WantedDj {
         name: name.clone(),
         settings: Some(dj.read()),
-        password_hash: String::new(),
+        ..WantedDj::default()
     });
     let shows = mount.shows.iter().map(|show| {
         let track = show.track().map(|id| names.of(id).unwrap_or_else(|| id.to_string()));
@@ -78,9 +78,9 @@ fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount
         name: name.to_string(),
         username: mount.username.clone(),
         settings: Some(settings),
-        password: String::new(),
         djs: Some(WantedDjs { items: djs.collect() }),
-        shows: Some(WantedShows { items: shows.collect() }),
+        shows: Some(WantedShows { items: shows.collect(), clear: Vec::new() }),
+        ..WantedMount::default()
     }
 }
 

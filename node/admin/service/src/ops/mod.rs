@@ -87,7 +87,8 @@ impl Ops for AdminService {
         &self,
         request: Request<ListDjDigestsRequest>,
     ) -> Result<Response<ListDjDigestsReply>, Status> {
-        let catalog = crate::mounts::current(&self.for_owner(&Requester::of(&request)).await?.raft).await?;
-        Ok(Response::new(import_record::dj_digests(&catalog)))
+        let raft = self.for_owner(&Requester::of(&request)).await?.raft;
+        raft.barrier().await.map_err(|error| crate::error::from_raft(&error))?;
+        Ok(Response::new(raft.read(import_record::password_digests)))
     }
 }

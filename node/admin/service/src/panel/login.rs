@@ -10,6 +10,7 @@ use tonic::Status;
 use super::{PanelRequest, no_source};
 use crate::{
     error::{from_raft, from_refusal},
+    logins::check_encryption,
     mounts,
 };
 
@@ -26,7 +27,7 @@ pub(super) struct Login {
 fn unauthenticated() -> Status {
     Status::unauthenticated(
         "You need to authenticate with the mount's password or as an operator. For an imported mount, add mount= \
-         to the URL. To create an operator, run radioctl user add and radioctl auth enable",
+         to the URL. To create an operator, run radioctl user add",
     )
 }
 
@@ -59,10 +60,13 @@ pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Resu
         }
         tokio::task::coop::consume_budget().await;
     }
-    if !raft.read(|machine| machine.auth_enabled()) {
-        return Err(unauthenticated());
+    // The password is not checked, so the response is the same for a right one.
+    if !call.view.settings.insecure_logins
+        && let Err(reason) = check_encryption(&call.client, &call.head, &call.context.http.config.trusted_proxies)
+    {
+        return Err(Status::unauthenticated(format!("You need to authenticate with the mount's password. {reason}")));
     }
-    let checked = raft.check_password(&user, &password, Some(from.ip())).await;
+    let checked = raft.check_password(&user, &password, from.ip()).await;
     checked.map_err(|error| if error.refusal().is_some() { unauthenticated() } else { from_raft(&error) })?;
     let asker = Requester::at(from.to_string()).as_user(&user);
     let permitted = raft.read_as(&asker, |machine, who| {

@@ -3,7 +3,7 @@
 use autoradio_http::panel::rules::shoutcast;
 use autoradio_icy::xml::XML;
 use autoradio_machine::MountName;
-use autoradio_placement::mounts::{alias, visibility::is_hidden};
+use autoradio_placement::mounts::{alias, visibility::is_listed};
 use autoradio_proto::failure;
 use tonic::{Code, Status};
 
@@ -25,12 +25,13 @@ pub(super) async fn serve(call: &PanelRequest) -> Page {
     if call.head.path == "/admin.cgi" {
         return admin(call, &mount).await;
     }
-    if is_hidden(catalog, &mount) {
-        // Without a login, a hidden mount gets the same response as a mount that does not exist.
+    if !is_listed(catalog, &mount) {
+        // Without a login, a hidden or protected mount gets the same response as a mount that does not exist.
         let hide = |status: Status| if status.code() == Code::Unavailable { status } else { no_mount() };
         login(call, Some(&mount)).await.map_err(hide)?;
     }
-    let station = call.station(&mount)?.into_public(catalog);
+    let station = call.station(&mount)?;
+    let station = if is_listed(catalog, &mount) { station.into_public(catalog) } else { station };
     Ok(match call.head.path.as_str() {
         "/7.html" => ("text/html; charset=utf-8", shoutcast::seven_html(&station)),
         "/currentsong" => ("text/plain; charset=utf-8", station.title().to_owned()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{caller::Requester, trust::TlsMode};
+use autoradio_cluster::caller::Requester;
 use autoradio_files::data::{
     Progress,
     operations::{self, Kind, Operation},
@@ -29,7 +29,7 @@ const HAND_OVER_ADVICE: &str = "The node stays drained. Remove it again to conti
 
 /// The shell command that makes a new machine a member.
 pub struct JoinCommand {
-    /// The command. It holds a secret, unless the cluster runs without TLS.
+    /// The command. It holds a secret.
     pub command: String,
     /// When the secret expires, in milliseconds since 1970.
     pub expires_ms: Option<u64>,
@@ -45,8 +45,7 @@ pub enum Removal {
 }
 
 /// `echo` is built into the shell, so the token appears in no process's arguments (invariant 10).
-fn join_line(peer_url: &str, token: Option<&str>) -> String {
-    let Some(token) = token else { return format!("autoradio-node join {}", shell::quote(peer_url)) };
+fn join_line(peer_url: &str, token: &str) -> String {
     let host = peer_url.split_once("://").map_or(peer_url, |(_, host)| host);
     let host = host.strip_suffix(DEFAULT_PEER_PORT).filter(|host| !host.starts_with('[')).unwrap_or(host);
     format!("echo {token} | autoradio-node join {}", shell::quote(host))
@@ -66,11 +65,8 @@ impl AdminService {
         let me = context.raft.catalog().members.get(&context.raft.node_id()).cloned();
         let url = me.and_then(|me| me.peer_urls.first().cloned());
         let url = url.ok_or_else(|| Status::unavailable("this node is no longer a member; use another node"))?;
-        if context.peers.keyring().tls_mode() != TlsMode::Tls && url.starts_with("http://") {
-            return Ok(JoinCommand { command: join_line(&url, None), expires_ms: None });
-        }
         let reply = trust::create_token(&context, caller, Default::default()).await?;
-        Ok(JoinCommand { command: join_line(&url, Some(&reply.token)), expires_ms: reply.info.map(|it| it.ends_ms) })
+        Ok(JoinCommand { command: join_line(&url, &reply.token), expires_ms: reply.info.map(|it| it.ends_ms) })
     }
 
     /// Removes a node by name or id. A reachable node first hands over its data. Undraining it cancels that.
@@ -155,9 +151,8 @@ mod tests {
 
     #[test]
     fn join_command_names_the_port_only_where_it_is_needed() {
-        assert_eq!(join_line("https://192.0.2.1:2380", Some("t")), "echo t | autoradio-node join 192.0.2.1");
-        assert_eq!(join_line("https://a.test:12380", Some("t")), "echo t | autoradio-node join a.test:12380");
-        assert_eq!(join_line("https://[fd00::1]:2380", Some("t")), "echo t | autoradio-node join '[fd00::1]:2380'");
-        assert_eq!(join_line("http://a.test:2380", None), "autoradio-node join http://a.test:2380");
+        assert_eq!(join_line("https://192.0.2.1:2380", "t"), "echo t | autoradio-node join 192.0.2.1");
+        assert_eq!(join_line("https://a.test:12380", "t"), "echo t | autoradio-node join a.test:12380");
+        assert_eq!(join_line("https://[fd00::1]:2380", "t"), "echo t | autoradio-node join '[fd00::1]:2380'");
     }
 }

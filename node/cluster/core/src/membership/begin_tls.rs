@@ -1,51 +1,38 @@
 //! Starts the migration of a plaintext cluster to TLS. `certificate_renewal` performs the remaining steps.
 
-use autoradio_machine::{Command, TrustCommand};
-use futures_util::future::BoxFuture;
-use tonic::Status;
+use autoradio_machine::{Command, TlsChange, TrustCommand};
 
-use super::{certificates::time_s, join::unavailable};
+use super::certificate_renewal::StepError;
 use crate::{
-    caller::Requester,
     raft::RaftHandle,
-    trust::{Authority, CERTIFICATE_LIFETIME, Credentials, PeerName, TlsMode, TrustError},
+    trust::{Authority, CERTIFICATE_LIFETIME, Credentials, TrustError, generate_key},
 };
 
-/// Creates a CA, issues this node's certificate and records the start of the migration in the Raft log. Does nothing if
-/// the cluster uses TLS or is already migrating.
+/// Creates a CA and records it in the Raft log, unless the recorded migration differs from `replaced`.
 ///
-/// # Errors
-/// Fails if the proposal is not committed or the keys cannot be written to disk.
-pub fn begin_tls<'a>(raft: &'a RaftHandle, requester: &'a Requester) -> BoxFuture<'a, Result<(), Status>> {
-    Box::pin(async move {
-        let keyring = raft.peers().keyring();
-        if keyring.tls_mode() == TlsMode::Tls || raft.read(|machine| machine.trust().change.is_some()) {
-            return Ok(());
-        }
-        let failed = |error: TrustError| Status::internal(error.to_string());
-        // Reuse the CA of an earlier attempt that failed to commit for lack of a majority.
-        let ca = match keyring.authority() {
-            Some(authority) => authority.certificate().clone(),
-            None => {
-                let now_s = time_s(raft).await?;
-                let authority = Authority::create(raft.cluster_id()).map_err(failed)?;
-                let name = PeerName { cluster_id: raft.cluster_id(), node_id: raft.node_id() };
-                let key = crate::trust::generate_key().map_err(|error| Status::internal(error.to_string()))?;
-                let issued =
-                    authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).map_err(failed)?;
-                let ca = authority.certificate().clone();
-                let credentials = Credentials::new(&key, issued, ca.clone()).map_err(failed)?;
-                let installed = keyring.run_blocking(move |keyring| {
-                    keyring.install(credentials)?;
-                    keyring.install_authority(authority)
-                });
-                installed.await.map_err(failed)?;
-                ca
-            }
-        };
-        let begin = TrustCommand::BeginTls { ca: ca.to_vec().into(), holder: raft.node_id() };
-        raft.propose_as(requester, Command::Trust(begin)).await.map_err(|error| unavailable(&error))?;
-        tracing::info!("started migrating the cluster to TLS");
-        Ok(())
-    })
+/// The node installs its certificate only afterwards. With that of a CA that was never recorded, it could not reach the
+/// other members.
+pub(super) async fn begin_tls(raft: &RaftHandle, replaced: Option<&TlsChange>) -> Result<(), StepError> {
+    let keyring = raft.peers().keyring();
+    let now_s = keyring.time().agreed_s().await?;
+    raft.barrier().await?;
+    if raft.read(|machine| machine.trust().change.as_ref() != replaced) {
+        return Ok(());
+    }
+    let authority = Authority::create(raft.cluster_id())?;
+    let key = generate_key().map_err(TrustError::crypto("generating this node's key"))?;
+    let issued = authority.issue(keyring.name(), key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)?;
+    let credentials = Credentials::new(&key, issued, authority.certificate().clone())?;
+    let begin = Command::Trust(TrustCommand::BeginTls { ca: credentials.ca().to_vec().into(), holder: raft.node_id() });
+    if replaced.is_some_and(|change| change.holder == raft.node_id()) {
+        raft.propose(begin).await?;
+    } else {
+        // A forwarded proposal could replace the CA of the next leader.
+        raft.propose_as_leader(begin).await?;
+    }
+    let installed = keyring.run_blocking(move |keyring| {
+        keyring.install(credentials)?;
+        keyring.install_authority(authority)
+    });
+    Ok(installed.await?)
 }

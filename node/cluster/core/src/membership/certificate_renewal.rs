@@ -8,7 +8,10 @@ use futures_util::future::BoxFuture;
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 
-use super::certificates::{self, MemberRequestError};
+use super::{
+    begin_tls::begin_tls,
+    certificates::{self, MemberRequestError},
+};
 use crate::{
     raft::{RaftError, RaftHandle},
     trust::{
@@ -20,6 +23,8 @@ use crate::{
 /// How often the task checks whether a step is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How often it checks while the leader is about to create the CA.
+const BEGIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Minimum and maximum backoff after a failed step.
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
@@ -30,16 +35,24 @@ struct TrustState {
     /// Whether this node has a certificate from the expected CA.
     has_expected_certificate: bool,
     is_due: bool,
+    /// Whether this node has the key of the expected CA.
     has_authority: bool,
     is_voter: bool,
     is_leader: bool,
     change: Option<TlsChange>,
-    /// Whether the peer URLs of all members use TLS.
+    /// Whether the cluster has its members.
+    has_started: bool,
+    /// Whether the key of the recorded CA is gone, and this node must replace it.
+    is_ca_lost: bool,
+    /// Whether all voters, and all members that have ever started, use TLS. A voter that is left behind could not help to
+    /// form the majority that its certificate needs.
     all_by_tls: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
+    /// Create the CA, in place of this migration.
+    BeginMigration(Option<TlsChange>),
     /// Obtain a certificate. If this node lacks the CA key, it requests the certificate from another node, starting
     /// with the given one.
     Certificate(Option<NodeId>),
@@ -52,6 +65,10 @@ enum Step {
 }
 
 fn next_step(now: &TrustState) -> Option<Step> {
+    let needs_ca = now.change.is_none() && now.wire != TlsMode::Tls && now.is_leader && now.has_started;
+    if needs_ca || now.is_ca_lost {
+        return Some(Step::BeginMigration(now.change.clone()));
+    }
     if let Some(change) = &now.change {
         if !now.has_expected_certificate {
             return Some(Step::Certificate(Some(change.holder)));
@@ -75,6 +92,7 @@ fn next_step(now: &TrustState) -> Option<Step> {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::BeginMigration(_) => f.write_str("create the cluster's CA"),
             Self::Certificate(None) => f.write_str("obtain a certificate"),
             Self::Certificate(Some(node)) => write!(f, "obtain a certificate, trying node {} first", hex_id(*node)),
             Self::Authority => f.write_str("fetch the CA key"),
@@ -86,7 +104,7 @@ impl fmt::Display for Step {
 
 /// Why a step failed.
 #[derive(Debug, thiserror::Error)]
-enum StepError {
+pub(super) enum StepError {
     #[error(transparent)]
     NoIssuer(#[from] MemberRequestError),
     #[error(transparent)]
@@ -109,7 +127,11 @@ pub fn maintain_trust(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'s
         let mut backoff = Backoff::new(RETRY.0, RETRY.1);
         loop {
             let wait = match next_step(&trust_state(&raft, jitter)) {
-                None => aligned::next(POLL_INTERVAL) - tokio::time::Instant::now(),
+                None if raft.peers().keyring().tls_mode() == TlsMode::Tls => {
+                    aligned::next(POLL_INTERVAL) - tokio::time::Instant::now()
+                }
+                None if raft.has_majority() && raft.read(|it| it.trust().change.is_none()) => BEGIN_POLL_INTERVAL,
+                None => POLL_INTERVAL,
                 Some(step) => {
                     let Some(done) = stop.run_until_cancelled(apply_step(&raft, &step)).await else { return };
                     match done {
@@ -140,15 +162,28 @@ fn trust_state(raft: &RaftHandle, jitter: u8) -> TrustState {
         change.as_ref().is_none_or(|change| change.ca.as_ref() == credentials.ca().as_ref())
     };
     let members = raft.catalog().members;
-    let by_tls = |url: &String| url.starts_with("https://");
+    let (me, voters) = (raft.node_id(), raft.status().voters);
+    let has_expected_certificate = credentials.as_deref().is_some_and(is_right);
+    let has_authority = authority.is_some_and(|authority| {
+        change.as_ref().is_none_or(|change| change.ca.as_ref() == authority.certificate().as_ref())
+    });
+    // A voter publishes a URL with https only when it has the CA's key.
+    let uses_tls = |id: &NodeId| members.get(id).is_some_and(|member| member.uses_tls());
+    let is_ca_lost = |change: &TlsChange| {
+        let is_holder_gone = !members.contains_key(&change.holder) && !voters.iter().any(uses_tls) && raft.is_leader();
+        !change.done && !has_authority && (change.holder == me || is_holder_gone)
+    };
     TrustState {
         wire: keyring.tls_mode(),
-        has_expected_certificate: credentials.as_deref().is_some_and(is_right),
+        has_expected_certificate,
         is_due: is_due(credentials.as_deref(), keyring.time().agreed_ms(), jitter),
-        has_authority: authority.is_some(),
-        is_voter: raft.status().voters.contains(&raft.node_id()),
+        has_authority,
+        is_voter: voters.contains(&me),
         is_leader: raft.is_leader(),
-        all_by_tls: !members.is_empty() && members.values().all(|member| member.peer_urls.iter().all(by_tls)),
+        has_started: !members.is_empty(),
+        is_ca_lost: change.as_ref().is_some_and(is_ca_lost),
+        all_by_tls: members.values().all(|member| member.uses_tls() || !member.started())
+            && voters.iter().all(uses_tls),
         change,
     }
 }
@@ -162,6 +197,7 @@ fn is_due(credentials: Option<&Credentials>, agreed_ms: Option<u64>, jitter: u8)
 
 async fn apply_step(raft: &RaftHandle, step: &Step) -> Result<(), StepError> {
     match step {
+        Step::BeginMigration(replaced) => begin_tls(raft, replaced.as_ref()).await,
         Step::Certificate(first) => renew(raft, *first).await,
         Step::Authority => {
             let Some(credentials) = raft.peers().keyring().credentials() else { return Ok(()) };
@@ -227,6 +263,8 @@ mod tests {
             is_voter: true,
             is_leader: true,
             change: None,
+            has_started: true,
+            is_ca_lost: false,
             all_by_tls: true,
         }
     }
@@ -236,7 +274,9 @@ mod tests {
         assert_eq!(next_step(&settled()), None);
         let plain =
             TrustState { wire: TlsMode::Plain, has_expected_certificate: false, has_authority: false, ..settled() };
-        assert_eq!(next_step(&plain), None, "a plaintext cluster stays plaintext");
+        assert_eq!(next_step(&plain), Some(Step::BeginMigration(None)));
+        assert_eq!(next_step(&TrustState { is_leader: false, ..plain.clone() }), None);
+        assert_eq!(next_step(&TrustState { has_started: false, ..plain }), None);
         assert_eq!(next_step(&TrustState { is_due: true, ..settled() }), Some(Step::Certificate(None)));
         assert_eq!(next_step(&TrustState { has_authority: false, ..settled() }), Some(Step::Authority));
         assert_eq!(next_step(&TrustState { has_authority: false, is_voter: false, ..settled() }), None, "voters only");
@@ -255,6 +295,8 @@ mod tests {
             ..settled()
         };
         assert_eq!(next_step(&begun), Some(Step::Certificate(Some(3))));
+        let lost = TrustState { is_ca_lost: true, ..begun.clone() };
+        assert_eq!(next_step(&lost), Some(Step::BeginMigration(change(false))));
         let certified =
             TrustState { wire: TlsMode::Both, has_expected_certificate: true, has_authority: true, ..begun };
         assert_eq!(next_step(&certified), None, "other members do not use TLS yet");

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{
-    Catalog, ClusterId, Command, Level, Machine, Member, MemberAdd, NodeId, Response as Answer, hex_id,
-};
+use autoradio_machine::{Catalog, ClusterId, Level, Machine, Member, NodeId, hex_id};
 use autoradio_proto::peer::{
     ClockReply, ClockRequest, JoinMember, JoinReply, JoinRequest, join_client::JoinClient, join_server::Join,
 };
@@ -20,7 +18,6 @@ use super::{
     token_join,
 };
 use crate::{
-    caller::Requester,
     peer::{PeerUrl, stream::ConnectionInfo, wire},
     raft::{RaftError, RaftHandle},
     trust::now_ms,
@@ -76,21 +73,12 @@ pub enum JoinError {
         /// Why verification failed.
         reason: String,
     },
-    /// The cluster does not use TLS, but this node tried to join over TLS.
+    /// The cluster has no CA yet. A retry may succeed.
     #[error(
-        "{url} uses plain HTTP: its cluster was created without TLS. Run radioctl cluster secure on a member, or put \
-        http:// before the host to join unencrypted"
+        "{url} has no certificate yet. If its cluster runs an earlier version of autoradio, upgrade the cluster first, or \
+        run radioctl cluster secure on a member"
     )]
     Plain {
-        /// The member's peer URL.
-        url: String,
-    },
-    /// The cluster uses TLS, but this node tried to join without it.
-    #[error(
-        "{url} requires TLS: run radioctl token create on a member, then join with the token and the bare host name: \
-        autoradio-node join HOST"
-    )]
-    Tls {
         /// The member's peer URL.
         url: String,
     },
@@ -114,7 +102,7 @@ impl JoinError {
     /// Whether a retry may succeed.
     #[must_use]
     pub fn is_retryable(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Unavailable { .. })
+        matches!(self, Self::Unreachable { .. } | Self::Unavailable { .. } | Self::Plain { .. })
     }
 }
 
@@ -125,37 +113,6 @@ pub struct Applicant {
     pub name: String,
     /// The URLs at which other nodes reach this node.
     pub peer_urls: Vec<String>,
-    /// Join only if the node's peer URL was added to the cluster beforehand, as etcd requires.
-    pub must_be_added: bool,
-}
-
-/// Asks the member at `url` to make this node a member.
-pub fn request_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, Result<JoinReply, JoinError>> {
-    Box::pin(async move {
-        let url = url.to_owned();
-        let Applicant { name, peer_urls, must_be_added } = applicant.clone();
-        let at: PeerUrl = url.parse().map_err(|reason| JoinError::Url { url: url.clone(), reason })?;
-        if at.tls() {
-            let reason = "joining over TLS needs a join token: run autoradio-node join".into();
-            return Err(JoinError::Url { url, reason });
-        }
-        let version = env!("CARGO_PKG_VERSION").into();
-        let request = JoinRequest {
-            name,
-            peer_urls,
-            version,
-            must_be_added,
-            level: Level::LATEST.number(),
-            ..Default::default()
-        };
-        match send_join(url, at.plain(), request).await {
-            Err(JoinError::Unreachable { url, reason }) => {
-                let tls = token_join::uses_tls(&at).await;
-                Err(if tls { JoinError::Tls { url } } else { JoinError::Unreachable { url, reason } })
-            }
-            asked => asked,
-        }
-    })
 }
 
 /// Sends the join request and classifies a failure as permanent or retryable.
@@ -198,15 +155,22 @@ fn is_connect_timeout(status: &Status) -> bool {
 pub fn probe(url: &str) -> BoxFuture<'_, Option<bool>> {
     Box::pin(async move {
         let Ok(at) = url.parse::<PeerUrl>() else { return Some(false) };
-        let mut client = JoinClient::new(at.plain());
-        // Probe with a join request that has no name. A member of a running cluster rejects it without changing
-        // anything.
-        let answer = tokio::time::timeout(PROBE_TIMEOUT, client.join(JoinRequest::default())).await.ok()?;
-        if answer.as_ref().is_err_and(is_connect_timeout) {
-            return None;
+        match tokio::join!(token_join::uses_tls(&at), probe_plaintext(&at)) {
+            (true, _) => Some(true),
+            (false, found) => found,
         }
-        Some(answer.is_err_and(|status| status.code() == Code::InvalidArgument))
     })
+}
+
+/// Like [`probe`], for a member that has no certificate.
+pub(super) async fn probe_plaintext(at: &PeerUrl) -> Option<bool> {
+    let mut client = JoinClient::new(at.plain());
+    // A member of a running cluster rejects a join request that has no name, and changes nothing.
+    let answer = tokio::time::timeout(PROBE_TIMEOUT, client.join(JoinRequest::default())).await.ok()?;
+    if answer.as_ref().is_err_and(is_connect_timeout) {
+        return None;
+    }
+    Some(answer.is_err_and(|status| status.code() == Code::InvalidArgument))
 }
 
 /// Admits new nodes. It runs on every member, because proposals are forwarded to the leader.
@@ -226,28 +190,18 @@ impl Join for JoinService {
             guest.begin_request().ok_or_else(|| Status::unavailable("too many connections to this node; try again"))?;
         let request = request.into_inner();
         self.check_level(&request)?;
-        if let Some(tls) = caller.tls {
-            return self.by_token(request, caller.addr.ip(), &tls.exporter).await.map(Response::new);
-        }
-        let has_started = || self.raft.read(|machine| machine.cluster_id()).is_some();
-        // Validate before the barrier, so that a probe detects a running cluster at once, even during an election.
-        let peer_urls = match check(&request) {
-            Err(reason) if has_started() => return Err(Status::invalid_argument(reason)),
-            checked => checked,
+        let reply = match caller.tls {
+            Some(_) if request.must_be_added && request.token_proof.is_empty() => {
+                self.enrol(request, caller.addr.ip()).await
+            }
+            Some(tls) => self.by_token(request, caller.addr.ip(), &tls.exporter).await,
+            // Without TLS, a node can only find out whether the cluster is running.
+            None if self.raft.read(Machine::cluster_id).is_none() => {
+                Err(Status::unavailable("its cluster has not started yet"))
+            }
+            None => Err(check(&request).map_or_else(Status::invalid_argument, |_| token_join::needs_token())),
         };
-        self.barrier().await?;
-        if !has_started() {
-            let waits =
-                describe_unreachable_voters(&self.raft).map_or_else(String::new, |missing| format!(": {missing}"));
-            return Err(Status::unavailable(format!("its cluster has not started yet{waits}")));
-        }
-        let peer_urls = peer_urls.map_err(Status::invalid_argument)?;
-        let member = match find(&self.raft.catalog(), &request.name, &peer_urls).map_err(Status::already_exists)? {
-            Some(id) => (id, true),
-            None if request.must_be_added => return Err(not_added(&request, self.raft.cluster_id())),
-            None => (self.add(request.name, peer_urls).await?, false),
-        };
-        Ok(Response::new(self.reply(member.0, member.1)))
+        reply.map(Response::new)
     }
 
     async fn clock(&self, _request: Request<ClockRequest>) -> Result<Response<ClockReply>, Status> {
@@ -293,21 +247,6 @@ impl JoinService {
         let members = catalog.members.values().filter_map(|member| to_wire(member)).collect();
         JoinReply { cluster_id: self.raft.cluster_id(), node_id, already, members, certificate: None }
     }
-
-    async fn add(&self, name: String, peer_urls: Vec<String>) -> Result<NodeId, Status> {
-        let add = MemberAdd { name, peer_urls: peer_urls.clone(), learner: false };
-        let requester = Requester::trusted("a node that joins without TLS", peer_urls.join(" "));
-        match self.raft.propose_as(&requester, Command::MemberAdd(add)).await {
-            Ok(proposed) => match proposed.response {
-                Answer::Member(Member { id, .. }) => Ok(id),
-                other => Err(Status::internal(format!("unexpected response to adding a member: {other:?}"))),
-            },
-            Err(error) => match error.refusal() {
-                Some(refusal) => Err(Status::already_exists(refusal.to_string())),
-                None => Err(unavailable(&error)),
-            },
-        }
-    }
 }
 
 fn to_wire(member: &Member) -> Option<JoinMember> {
@@ -316,7 +255,7 @@ fn to_wire(member: &Member) -> Option<JoinMember> {
 }
 
 /// etcd's error from `ValidateClusterAndAssignIDs`, followed by the command that fixes it.
-fn not_added(request: &JoinRequest, cluster_id: ClusterId) -> Status {
+pub(super) fn not_added(request: &JoinRequest, cluster_id: ClusterId) -> Status {
     let (name, urls) = (&request.name, request.peer_urls.join(","));
     Status::failed_precondition(format!(
         "error validating peerURLs: member count is unequal: {name} at {urls} has not been added to cluster {}; \
@@ -355,8 +294,7 @@ pub(crate) fn check(request: &JoinRequest) -> Result<Vec<String>, String> {
 /// A node that has started before may not rejoin under the same id, because it has lost the log entries that it
 /// acknowledged.
 pub(crate) fn find(catalog: &Catalog, name: &str, peer_urls: &[String]) -> Result<Option<NodeId>, String> {
-    let same_urls = |member: &&std::sync::Arc<Member>| peer_urls.iter().any(|url| member.peer_urls.contains(url));
-    let by_url = catalog.members.values().find(same_urls);
+    let by_url = catalog.members.values().find(|member| member.is_at(peer_urls));
     let by_name = catalog.members.values().find(|member| member.name == name);
     match (by_url, by_name) {
         (None, None) => Ok(None),

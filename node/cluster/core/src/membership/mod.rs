@@ -3,6 +3,7 @@
 mod begin_tls;
 mod certificate_renewal;
 pub(crate) mod certificates;
+mod enrolment;
 pub(crate) mod incoming_reports;
 pub(crate) mod join;
 pub(crate) mod join_limits;
@@ -16,10 +17,10 @@ mod report;
 mod token_join;
 mod voters_clocks;
 
-pub use begin_tls::begin_tls;
 pub use certificate_renewal::maintain_trust;
 pub use certificates::{MemberRequestError, ServerCertificateError, certify_server, sealing_key};
-pub use join::{Applicant, JoinError, probe, request_join};
+pub use enrolment::enrol;
+pub use join::{Applicant, JoinError, probe};
 pub use minimum_level::reach_minimum_level;
 pub use missing_voters::{describe_unreachable_voters, label};
 pub use old_peers::old_peers;

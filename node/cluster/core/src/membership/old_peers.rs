@@ -59,8 +59,12 @@ pub fn old_peers<'a>(
 
 async fn probe<'a>(me: &Identity, keyring: &Keyring, node_id: NodeId, url: &'a str) -> Option<Finding<'a>> {
     let at: PeerUrl = url.parse().ok()?;
-    let channel = match keyring.client_config(PeerName { node_id, ..keyring.name() }).filter(|_| at.tls()) {
-        Some(config) => at.channel_over(at.connect_tls(config).await.ok()?).await.ok()?,
+    let channel = match keyring.client_config(PeerName { node_id, ..keyring.name() }) {
+        Some(config) => match at.connect_tls(config).await {
+            Ok(stream) => at.channel_over(stream).await.ok()?,
+            Err(_) if !at.tls() => at.plain(),
+            Err(_) => return None,
+        },
         None => at.plain(),
     };
     let rejection = JoinClient::new(channel.clone()).join(old_node_request()).await.err()?;

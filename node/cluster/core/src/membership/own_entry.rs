@@ -41,8 +41,13 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
         let (mut leaders, mut options_checked) = (raft.watch_leader(), false);
         loop {
             leaders.mark_unchanged();
-            let peer_urls = peer_urls(&own, wire.latest());
-            let known = catalog.latest().members.get(&raft.node_id()).cloned();
+            let (mode, known) = (wire.latest(), catalog.latest().members.get(&raft.node_id()).cloned());
+            // Until a voter has the CA's key, the members must be able to start again with another CA.
+            let awaits_key = mode == TlsMode::Both
+                && raft.peers().keyring().authority().is_none()
+                && raft.status().voters.contains(&raft.node_id())
+                && known.as_ref().is_none_or(|member| !member.uses_tls());
+            let peer_urls = peer_urls(&own, if awaits_key { TlsMode::Plain } else { mode });
             let address_changed = known.as_ref().is_some_and(|member| addresses_differ(&member.peer_urls, &peer_urls));
             if let Some(member) = known.as_ref().filter(|_| !options_checked) {
                 options_checked = true;

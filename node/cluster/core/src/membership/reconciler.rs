@@ -104,9 +104,14 @@ fn transfer_target(raft: &RaftHandle, loads: &Loads) -> Option<NodeId> {
     better.filter(|_| raft.is_leader())
 }
 
-/// Raises the cluster's feature level once every member supports the next one.
+/// Raises the cluster's feature level once every member that has ever started supports the next one.
 async fn raise_level(raft: &RaftHandle) {
     let known = raft.consensus().supported_level();
+    for id in raft.read(|machine| machine.unstarted_members_below(known)).into_iter().filter(|_| raft.is_leader()) {
+        if let Err(error) = raft.propose(Command::MemberLevel { id, level: known }).await {
+            tracing::debug!(%error, "cannot record the feature level for a member that has never started");
+        }
+    }
     let Some(to) = raft.read(|machine| machine.next_level(known)).filter(|_| raft.is_leader()) else { return };
     match raft.propose(Command::Raise { to }).await {
         Ok(_) => tracing::info!(level = %to, "raised the cluster's feature level; every member supports it"),

@@ -1,9 +1,9 @@
 //! Client and server side of joining with a token over TLS.
 
-use std::{net::IpAddr, time::Instant};
+use std::{net::IpAddr, sync::Arc, time::Instant};
 
 use autoradio_machine::{
-    Command, Level, MemberAdd, Refusal, Response as Answer, Token, TokenJoin, TrustCommand, TrustRefusal,
+    ClusterId, Command, Level, MemberAdd, Refusal, Response as Answer, Token, TokenJoin, TrustCommand, TrustRefusal,
 };
 use autoradio_proto::peer::{CertifyReply, JoinReply, JoinRequest};
 use futures_util::future::BoxFuture;
@@ -45,56 +45,65 @@ pub fn join_by_token<'a>(
     key: &'a KeyPair,
 ) -> BoxFuture<'a, Result<JoinOutcome, JoinError>> {
     Box::pin(async move {
-        let at: PeerUrl = url.parse().map_err(|reason| JoinError::Url { url: url.into(), reason })?;
-        let unreachable = |reason: String| JoinError::Unreachable { url: url.into(), reason };
-        let refused = |reason: String| JoinError::Refused { url: url.into(), reason };
-        let verifier = JoinVerifier::new(token.ca_hash());
-        let stream = match at.connect_tls(verifier.client_config()).await {
-            Ok(stream) => stream,
-            Err(error) if verify_error(&error).is_some() => {
-                return Err(JoinError::Untrusted { url: url.into(), reason: explain(&error) });
-            }
-            Err(error) => {
-                let plain = join::probe(url).await == Some(true);
-                return Err(if plain { JoinError::Plain { url: url.into() } } else { unreachable(explain(&error)) });
-            }
+        let sign = |request: &mut JoinRequest, cluster_id, exporter: &[u8; EXPORTER_BYTES]| {
+            let (name, peer_urls, public_key) = (&applicant.name, &applicant.peer_urls, key.public_key_raw());
+            let claim = JoinClaim { exporter, cluster_id, token: token.id(), name, peer_urls, public_key };
+            request.token = token.id();
+            request.token_proof = token.sign(&claim).into();
         };
-        let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
-        let exporter = exporter.map_err(|error| unreachable(error.to_string()))?;
-        let (name, ca) = verifier.found().ok_or_else(|| unreachable("the server presented no certificate".into()))?;
-        let public_key = key.public_key_raw();
-        let claim = JoinClaim {
-            exporter: &exporter,
-            cluster_id: name.cluster_id,
-            token: token.id(),
-            name: &applicant.name,
-            peer_urls: &applicant.peer_urls,
-            public_key,
-        };
-        let proof = KeyProof { cluster_id: name.cluster_id, node_id: 0, public_key };
-        let key_proof = sign_key(key, &proof).map_err(|error| refused(error.to_string()))?;
-        let request = JoinRequest {
-            name: applicant.name.clone(),
-            peer_urls: applicant.peer_urls.clone(),
-            version: env!("CARGO_PKG_VERSION").into(),
-            must_be_added: applicant.must_be_added,
-            public_key: public_key.to_vec().into(),
-            key_proof: key_proof.into(),
-            token: token.id(),
-            token_proof: token.sign(&claim).into(),
-            level: Level::LATEST.number(),
-        };
-        let channel = at.channel_over(stream).await.map_err(|error| unreachable(error.to_string()))?;
-        let mut reply = join::send_join(url.into(), channel, request).await?;
-        let given = reply.certificate.take().ok_or_else(|| refused("the response contains no certificate".into()))?;
-        let (issued, _) = certificates::parse_reply(given);
-        if reply.cluster_id != name.cluster_id {
-            return Err(refused(
-                "the cluster id in the server's response differs from the one in its certificate".into(),
-            ));
-        }
-        Ok(JoinOutcome { reply, issued, ca })
+        join_over_tls(url, JoinVerifier::new(token.ca_hash()), applicant, key, sign).await
     })
+}
+
+/// Sends a join request that `complete` has given its authority.
+pub(super) async fn join_over_tls(
+    url: &str,
+    verifier: Arc<JoinVerifier>,
+    applicant: &Applicant,
+    key: &KeyPair,
+    complete: impl FnOnce(&mut JoinRequest, ClusterId, &[u8; EXPORTER_BYTES]),
+) -> Result<JoinOutcome, JoinError> {
+    let at: PeerUrl = url.parse().map_err(|reason| JoinError::Url { url: url.into(), reason })?;
+    let unreachable = |reason: String| JoinError::Unreachable { url: url.into(), reason };
+    let refused = |reason: String| JoinError::Refused { url: url.into(), reason };
+    let stream = match at.connect_tls(verifier.client_config()).await {
+        Ok(stream) => stream,
+        Err(error) if verify_error(&error).is_some() => {
+            return Err(JoinError::Untrusted { url: url.into(), reason: explain(&error) });
+        }
+        Err(error) => {
+            let plain = join::probe_plaintext(&at).await == Some(true);
+            return Err(if plain { JoinError::Plain { url: url.into() } } else { unreachable(explain(&error)) });
+        }
+    };
+    let exporter = stream.get_ref().1.export_keying_material([0; EXPORTER_BYTES], EXPORTER_LABEL, None);
+    let exporter = exporter.map_err(|error| unreachable(error.to_string()))?;
+    let (name, ca) = verifier.found().ok_or_else(|| unreachable("the server presented no certificate".into()))?;
+    let public_key = key.public_key_raw();
+    let proof = KeyProof { cluster_id: name.cluster_id, node_id: 0, public_key };
+    let key_proof = sign_key(key, &proof).map_err(|error| refused(error.to_string()))?;
+    let mut request = JoinRequest {
+        name: applicant.name.clone(),
+        peer_urls: applicant.peer_urls.clone(),
+        version: env!("CARGO_PKG_VERSION").into(),
+        public_key: public_key.to_vec().into(),
+        key_proof: key_proof.into(),
+        level: Level::LATEST.number(),
+        ..JoinRequest::default()
+    };
+    complete(&mut request, name.cluster_id, &exporter);
+    let channel = at.channel_over(stream).await.map_err(|error| unreachable(error.to_string()))?;
+    let mut reply = join::send_join(url.into(), channel, request).await?;
+    let given = reply.certificate.take().ok_or_else(|| refused("the response contains no certificate".into()))?;
+    let (issued, _) = certificates::parse_reply(given);
+    if reply.cluster_id != name.cluster_id {
+        return Err(refused("the cluster id in the server's response differs from the one in its certificate".into()));
+    }
+    Ok(JoinOutcome { reply, issued, ca })
+}
+
+pub(super) fn needs_token() -> Status {
+    Status::failed_precondition("this cluster requires a join token; create one on a member: radioctl token create")
 }
 
 /// Whether the node at `at` uses TLS. No request is sent.
@@ -118,8 +127,7 @@ impl JoinService {
             return Err(Status::invalid_argument(text));
         }
         if request.token_proof.is_empty() {
-            let text = "this cluster requires a join token; create one on a member: radioctl token create";
-            return Err(Status::failed_precondition(text));
+            return Err(needs_token());
         }
         let _permit = self.limits.acquire(from, Instant::now())?;
         self.barrier().await?;
@@ -130,9 +138,10 @@ impl JoinService {
             tracing::warn!(%from, name = %request.name.escape_debug(), "rejected a join request: {}", status.message());
             return Err(status);
         }
-        // This early check only gives a better error message. The authoritative check runs when the log entry is
-        // applied.
-        join::find(&self.raft.catalog(), &request.name, &peer_urls).map_err(Status::already_exists)?;
+        let catalog = self.raft.catalog();
+        // `apply` recognizes an announced member by its exact URL, which may still begin with http://.
+        let announced = join::find(&catalog, &request.name, &peer_urls).map_err(Status::already_exists)?;
+        let peer_urls = announced.and_then(|id| catalog.members.get(&id)).map_or(peer_urls, |it| it.peer_urls.clone());
         let (public_key, key_proof) = (request.public_key.clone(), request.key_proof.clone());
         let join = TokenJoin {
             token: request.token,
@@ -183,7 +192,12 @@ impl JoinService {
     }
 
     /// Issues the certificate locally if this node has the CA key, and requests it from another member otherwise.
-    async fn certificate(&self, node_id: u64, public_key: &[u8], key_proof: &[u8]) -> Result<CertifyReply, Status> {
+    pub(super) async fn certificate(
+        &self,
+        node_id: u64,
+        public_key: &[u8],
+        key_proof: &[u8],
+    ) -> Result<CertifyReply, Status> {
         let peers = self.raft.peers();
         if let Some(authority) = peers.keyring().authority() {
             return certificates::issue(&authority, &self.raft, node_id, public_key).await;

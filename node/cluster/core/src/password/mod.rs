@@ -4,6 +4,7 @@ mod cache;
 mod checks;
 mod phc_format;
 mod queue;
+mod throttle;
 
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 
@@ -14,6 +15,7 @@ use tonic::Status;
 
 pub use self::checks::Busy;
 use self::phc_format::ParsedHash;
+pub use throttle::{GuessLimiter, Throttled};
 
 /// Letters and digits that are hard to confuse when read aloud or copied from a screen.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzACDEFGHJKLMNPQRTUVWXYZ234679";
@@ -148,6 +150,11 @@ pub fn check_hash(hash: &str) -> Result<(), InvalidValue> {
 /// Whether the hash is cheap enough to verify without queueing.
 pub fn is_quick(hash: &str) -> bool {
     matches!(ParsedHash::parse(hash), Ok(ParsedHash::Quick { .. }))
+}
+
+/// Whether another program has made the hash, as its algorithm and parameters show.
+pub fn is_foreign(hash: &str) -> bool {
+    !is_quick(hash) && !hash.split('$').take(4).eq(DUMMY_HASH.split('$').take(4))
 }
 
 /// Returns a fast hash to replace a slow one, if the password appears to be randomly generated. The caller must have

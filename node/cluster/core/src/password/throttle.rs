@@ -7,6 +7,7 @@ use std::{
     collections::HashMap,
     hash::{BuildHasher, Hash, RandomState},
     net::IpAddr,
+    sync::{Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -40,18 +41,55 @@ struct Bucket {
 }
 
 /// The buckets that one attempt was charged to.
-pub(super) struct Attempt(Vec<Bucket>);
+struct Attempt(Vec<Bucket>);
 
 /// The recent wrong passwords at this node.
 #[derive(Default)]
-pub(super) struct Throttle {
+struct Throttle {
     full_at: HashMap<u64, Instant>,
     hasher: RandomState,
 }
 
+/// Too many wrong passwords were tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("too many wrong passwords; try again in {wait_s} s")]
+pub struct Throttled {
+    pub wait_s: u64,
+}
+
+/// The limit that every check of a person's password on this node passes through.
+#[derive(Default)]
+pub struct GuessLimiter(Mutex<Throttle>);
+
+impl GuessLimiter {
+    /// Runs `check`, which verifies a password of `account`, unless too many wrong ones were tried.
+    pub async fn run<T>(
+        &self,
+        account: &str,
+        from: IpAddr,
+        check: impl Future<Output = T>,
+        is_wrong: impl FnOnce(&T) -> bool,
+    ) -> Result<T, Throttled> {
+        let admitted = self.lock().admit(account, from, Instant::now());
+        let attempt = admitted.map_err(|wait| Throttled { wait_s: wait.as_secs() + 1 })?;
+        let result = check.await;
+        if is_wrong(&result) {
+            // The name is not logged, because people type their password into that field by mistake.
+            tracing::info!(%from, "login rejected: wrong name or password");
+        } else {
+            self.lock().refund(attempt, Instant::now());
+        }
+        Ok(result)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Throttle> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Throttle {
     /// Charges an attempt, or returns how long the client must wait.
-    pub(super) fn admit(&mut self, account: &str, from: IpAddr, now: Instant) -> Result<Attempt, Duration> {
+    fn admit(&mut self, account: &str, from: IpAddr, now: Instant) -> Result<Attempt, Duration> {
         let (address, site) = (NetworkPrefix::home(from).to_string(), NetworkPrefix::site(from).to_string());
         let mut by_account = self.bucket(ACCOUNT, account);
         if !self.wait(by_account, now).is_zero() {
@@ -78,7 +116,7 @@ impl Throttle {
     }
 
     /// Refunds an attempt whose password was correct, or was not checked.
-    pub(super) fn refund(&mut self, attempt: Attempt, now: Instant) {
+    fn refund(&mut self, attempt: Attempt, now: Instant) {
         for Bucket { key, limit } in attempt.0 {
             let refunded = self.full_at.remove(&key).and_then(|full_at| full_at.checked_sub(limit.interval));
             self.full_at.extend(refunded.filter(|full_at| *full_at > now).map(|full_at| (key, full_at)));

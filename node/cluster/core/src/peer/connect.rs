@@ -1,6 +1,11 @@
 //! Opens connections to other nodes. Every outgoing peer connection gets its TLS configuration and certificate here.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use autoradio_placement::nodes::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
 use autoradio_text::{InvalidValue, invalid};
@@ -9,6 +14,7 @@ use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use super::{
@@ -49,7 +55,11 @@ pub fn endpoint(url: &str) -> Result<Endpoint, InvalidValue> {
     Ok(url.parse::<PeerUrl>()?.endpoint().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
 }
 
-/// A validated peer URL: `https://host:2380`, or `http://` in a cluster without TLS.
+fn is_unreachable(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::TimedOut | io::ErrorKind::ConnectionRefused | io::ErrorKind::HostUnreachable)
+}
+
+/// A validated peer URL: `https://host:2380`, or `http://` until the node has its certificate.
 #[derive(Clone, Debug)]
 pub struct PeerUrl {
     uri: Uri,
@@ -66,7 +76,7 @@ impl std::str::FromStr for PeerUrl {
         let tls = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err("the URL must begin with https:// (or http://, for a cluster without TLS)".into()),
+            _ => return Err("the URL must begin with https:// or http://".into()),
         };
         let host = uri.host().filter(|host| !host.is_empty()).ok_or("the URL has no host")?.to_owned();
         let port = uri.port_u16().unwrap_or(2380);
@@ -87,6 +97,13 @@ impl PeerUrl {
     #[must_use]
     pub fn tls(&self) -> bool {
         self.tls
+    }
+
+    /// Whether a connection from `ip` can come from this URL's host. All loopback addresses are one machine's.
+    pub(crate) async fn has_address(&self, ip: IpAddr) -> bool {
+        let ip = ip.to_canonical();
+        let is_it = |at: &SocketAddr| at.ip().to_canonical() == ip || (at.ip().is_loopback() && ip.is_loopback());
+        matches!(timeout(CONNECT_TIMEOUT, self.host.resolve()).await, Ok(Ok(found)) if found.iter().any(is_it))
     }
 
     /// The same URL, for channels that carry video.
@@ -179,27 +196,29 @@ impl PeerUrl {
         let (url, keyring, reachability) = (self.clone(), keyring.clone(), reachability.clone());
         let connector = tower::service_fn(move |_: Uri| {
             let (url, keyring, reachability) = (url.clone(), keyring.clone(), reachability.clone());
-            async move {
+            // tonic stops polling this future when its request is cancelled, which would leave the handshake half done.
+            let connecting = AbortOnDropHandle::new(tokio::spawn(async move {
                 let meter = reachability.meters.of(expected.node_id);
                 let connected = url.connect(&keyring, expected, &meter).await;
                 let stream = connected.inspect_err(|error| reachability.record_failure(expected.node_id, error))?;
                 let monitor = Monitor::new(Arc::new(meter.into()), keep_alive);
                 Ok::<_, io::Error>(TokioIo::new(CoalescingStream::new(Monitored { stream, monitor })))
-            }
+            }));
+            async { connecting.await? }
         });
         endpoint.connect_with_connector_lazy(connector)
     }
 
     async fn connect(&self, keyring: &Keyring, expected: PeerName, meter: &LinkMeter) -> io::Result<Stream> {
-        match keyring.client_config(expected).filter(|_| self.tls) {
-            Some(config) => {
-                let connected = self.connect_tls_metered(config, meter).await;
-                let stream = connected.map_err(|error| io::Error::new(error.kind(), explain(&error)))?;
-                Ok(Stream::Tls(Box::new(stream.into())))
-            }
-            None if keyring.tls_mode() == TlsMode::Tls => {
-                Err(io::Error::other("the node's peer URL begins with http://, but this cluster requires TLS"))
-            }
+        match keyring.client_config(expected) {
+            // The URL may be out of date, so TLS is always tried first.
+            Some(config) => match self.connect_tls_metered(config, meter).await {
+                Ok(stream) => Ok(Stream::Tls(Box::new(stream.into()))),
+                Err(error) if !self.tls && keyring.tls_mode() == TlsMode::Both && !is_unreachable(&error) => {
+                    Ok(Stream::Plain(self.tcp(meter).await?))
+                }
+                Err(error) => Err(io::Error::new(error.kind(), explain(&error))),
+            },
             None => Ok(Stream::Plain(self.tcp(meter).await?)),
         }
     }

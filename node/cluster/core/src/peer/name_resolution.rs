@@ -37,11 +37,14 @@ impl Host {
     }
 
     pub(crate) async fn connect(&self) -> io::Result<TcpStream> {
+        TcpStream::connect(&self.resolve().await?[..]).await
+    }
+
+    pub(crate) async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         if let Ok(ip) = self.inner.name.parse::<IpAddr>() {
-            return TcpStream::connect((ip, self.inner.port)).await;
+            return Ok(vec![(ip, self.inner.port).into()]);
         }
-        let addresses = self.addresses(|host| (host.name.as_str(), host.port).to_socket_addrs()).await?;
-        TcpStream::connect(&addresses[..]).await
+        self.addresses(|host| (host.name.as_str(), host.port).to_socket_addrs()).await
     }
 
     /// Resolves the host, and falls back to the cached addresses if the lookup is slow or fails.

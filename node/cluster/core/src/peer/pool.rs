@@ -1,6 +1,6 @@
 //! Pooled connections to the other nodes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::nodes::link::{self, Link};
@@ -226,6 +226,24 @@ impl Peers {
             Arc::new(Lanes { url: url.into(), at, wire, control, data, call_stream: CallStreamSlot::default() });
         pool.insert(node, lanes.clone());
         Ok(lanes)
+    }
+
+    /// Whether a connection from `ip` may use plaintext, in a cluster that does not require TLS yet.
+    ///
+    /// That is so for the members that have no certificate. An upgraded cluster has accepted any address so far, and a
+    /// member may connect from one that is not in its URL. So it goes on until its running members have certificates.
+    pub(crate) async fn admits_plaintext(&self, ip: IpAddr) -> bool {
+        let is_plain = self.inner.keyring.tls_mode() == TlsMode::Plain;
+        let mut urls = self.urls();
+        urls.retain(|_, url| is_plain || url.starts_with("http://"));
+        let is_new = !self.inner.initial_urls.is_empty();
+        if !is_new && !urls.is_empty() && (is_plain || urls.keys().any(|node| self.inner.reachability.responds(*node)))
+        {
+            return true;
+        }
+        let checks = urls.iter().filter_map(|(node, url)| self.lanes_at(*node, url).ok());
+        let checks = Vec::from_iter(checks.map(|lanes| async move { lanes.at.has_address(ip).await }));
+        futures_util::future::join_all(checks).await.contains(&true)
     }
 
     /// Records that a member has reported this node as removed.

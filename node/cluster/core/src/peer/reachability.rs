@@ -33,6 +33,7 @@ pub struct Reachability {
 
 #[derive(Debug, Default)]
 struct PeerState {
+    has_responded: bool,
     /// The time of the first request since the last response, and the number of requests since then.
     unanswered: Option<(Instant, u32)>,
     /// Why the last connection attempt failed.
@@ -50,7 +51,13 @@ impl Reachability {
 
     /// Records a response, which makes the node reachable.
     pub(crate) fn record_response(&self, node: NodeId) {
-        *self.lock().entry(node).or_default() = PeerState::default();
+        *self.lock().entry(node).or_default() = PeerState { has_responded: true, ..PeerState::default() };
+    }
+
+    /// Whether `node` has responded to this process, and is not unreachable now.
+    pub(crate) fn responds(&self, node: NodeId) -> bool {
+        let has_responded = self.lock().get(&node).is_some_and(|state| state.has_responded);
+        has_responded && !self.unreached().contains_key(&node)
     }
 
     /// Records a failed connection attempt.

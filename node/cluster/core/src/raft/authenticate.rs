@@ -30,7 +30,7 @@ impl RaftHandle {
         &'a self,
         name: &'a str,
         password: &'a str,
-        from: Option<IpAddr>,
+        from: IpAddr,
     ) -> BoxFuture<'a, Result<(String, Revision), RaftError>> {
         Box::pin(async move {
             for _ in 0..ATTEMPTS_MAX {
@@ -53,18 +53,18 @@ impl RaftHandle {
     /// Verifies a user's password for a client at `from`. Returns the auth revision at which it was valid.
     ///
     /// # Errors
-    /// `Failed`, `NotEnabled`, `NoPasswordUser`; `Busy`.
+    /// `Failed`, `NotEnabled`, `NoPasswordUser`; `Busy`, `Throttled`.
     pub fn check_password<'a>(
         &'a self,
         name: &'a str,
         password: &'a str,
-        from: Option<IpAddr>,
+        from: IpAddr,
     ) -> BoxFuture<'a, Result<u64, RaftError>> {
         Box::pin(async move {
             self.barrier().await?;
             let (enabled, revision, hash) = self.read(|machine| {
                 let hash = machine.auth_user(name).map(|user| user.password_hash.clone());
-                (machine.auth_enabled(), machine.auth_revision(), hash)
+                (machine.accepts_logins(), machine.auth_revision(), hash)
             });
             if !enabled {
                 return Err(refused(AuthRefusal::NotEnabled));
@@ -73,7 +73,10 @@ impl RaftHandle {
                 Some(None) => return Err(refused(AuthRefusal::NoPasswordUser)),
                 hash => hash.flatten().unwrap_or_default(),
             };
-            match password::match_login(&[&hash], password, from).await.map_err(|_| RaftError::Busy)? {
+            let hashes = [hash.as_str()];
+            let check = password::match_login(&hashes, password, Some(from));
+            let checked = self.guesses().run(name, from, check, |checked| matches!(checked, Ok(None))).await?;
+            match checked.map_err(|_| RaftError::Busy)? {
                 Some(_) => Ok(revision),
                 None => Err(refused(AuthRefusal::Failed)),
             }

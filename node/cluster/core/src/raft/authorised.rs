@@ -143,7 +143,9 @@ impl RaftHandle {
     /// Keeps the caller's token from expiring for as long as the returned guard lives.
     #[must_use]
     pub fn hold_token(&self, requester: &Requester) -> Option<TokenGuard> {
-        let Credentials::Token(token) = requester.credentials else { return None };
+        let (Credentials::Token(token) | Credentials::RequiredToken(token)) = requester.credentials else {
+            return None;
+        };
         self.tokens().opened(token);
         Some(TokenGuard { raft: self.clone(), token })
     }
@@ -157,7 +159,9 @@ impl RaftHandle {
     }
 
     fn record_use(&self, requester: &Requester, who: &CallerIdentity) {
-        if let (Credentials::Token(hash), CallerIdentity::User { .. }) = (&requester.credentials, who) {
+        if let (Credentials::Token(hash) | Credentials::RequiredToken(hash), CallerIdentity::User { .. }) =
+            (&requester.credentials, who)
+        {
             let now_ms = self.now_ms();
             self.tokens().record_use(now_ms, *hash);
         }

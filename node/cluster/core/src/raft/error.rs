@@ -18,6 +18,8 @@ pub enum RaftError {
     /// Too many passwords are being checked.
     #[error("too many password checks are in progress; try again in a moment")]
     Busy,
+    #[error(transparent)]
+    Throttled(#[from] crate::password::Throttled),
     /// Forwarding to the leader failed. A proposal may still have been applied.
     #[error("the request to the leader {leader:x} failed: {reason}")]
     Forward {
@@ -37,6 +39,7 @@ impl RaftError {
             Self::NoLeader => Self::NoLeader,
             Self::LeaderReplaced => Self::LeaderReplaced,
             Self::Busy => Self::Busy,
+            Self::Throttled(throttled) => Self::Throttled(*throttled),
             Self::Forward { leader, reason } => Self::Forward { leader: *leader, reason: reason.clone() },
         }
     }

@@ -14,6 +14,7 @@ use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 
 use super::{ClaimTable, ProposalCounters, RaftError, TokenTimers, forward, reads::ReadBatcher};
+use crate::password::GuessLimiter;
 use crate::{peer::Peers, trust::ClusterTime};
 
 /// Timeout for a proposal or read on a LAN, after which its outcome is unknown. etcd allows 5 s plus an election.
@@ -40,6 +41,7 @@ struct Inner {
     lease: watch::Sender<Option<LeaseId>>,
     leases: Mutex<LeaseTracker>,
     tokens: Mutex<TokenTimers>,
+    guesses: GuessLimiter,
     proposals: ProposalCounters,
     reads: ReadBatcher,
     quota_bytes: u64,
@@ -81,6 +83,7 @@ impl RaftHandle {
                 lease: watch::Sender::new(None),
                 leases: Mutex::default(),
                 tokens: Mutex::default(),
+                guesses: GuessLimiter::default(),
                 proposals: ProposalCounters::default(),
                 reads,
                 quota_bytes,
@@ -89,6 +92,11 @@ impl RaftHandle {
             }
         });
         Self { inner }
+    }
+
+    #[must_use]
+    pub fn guesses(&self) -> &GuessLimiter {
+        &self.inner.guesses
     }
 
     /// Proposes a command from any node and waits until this node has applied it.
@@ -103,7 +111,7 @@ impl RaftHandle {
     ///
     /// # Errors
     /// [`RaftError`]; `NotLeader` means that the command was certainly not applied.
-    pub(super) async fn propose_as_leader(&self, command: Command) -> Result<ProposalResult, RaftError> {
+    pub(crate) async fn propose_as_leader(&self, command: Command) -> Result<ProposalResult, RaftError> {
         let pending = self.inner.proposals.begin();
         let proposed = self.inner.consensus.propose(&command, PROPOSE_TIMEOUT).await.map_err(RaftError::from);
         pending.end(proposed.as_ref().err());

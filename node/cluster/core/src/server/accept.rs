@@ -19,6 +19,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     peer::{
+        Peers,
         monitor::{KeepAlive, MeterSlot, Monitor},
         socket,
         stream::{Caller, CloseSignal, ConnectionInfo, IncomingConnection, Monitored, Stream, TlsCaller},
@@ -38,13 +39,16 @@ const NON_MEMBER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The first byte of TLS: a handshake record (RFC 8446, 5.1). Plaintext HTTP/2 starts with a letter.
 const HANDSHAKE: u8 = 0x16;
 
+/// Members that have their certificate try TLS first, so this rejection is normal.
+const NO_CERTIFICATE: &str = "the client uses TLS, but this node has no certificate yet";
+
 /// A queue of accepted connections for a server.
 pub(super) type Incoming = mpsc::Receiver<io::Result<IncomingConnection>>;
 
 /// The state shared by the accept loop and the handshake tasks.
 #[derive(Clone)]
 struct Acceptor {
-    keyring: Keyring,
+    peers: Peers,
     limits: ConnectionLimiter,
     /// Cancelled once plaintext connections are no longer allowed.
     plain: CancellationToken,
@@ -64,18 +68,18 @@ struct Acceptor {
 /// servers would keep waiting for their open connections while no new connections were accepted.
 pub(super) fn accept(
     listener: Arc<TcpListener>,
-    keyring: Keyring,
+    peers: Peers,
     limits: ConnectionLimiter,
     stop: CancellationToken,
 ) -> (Incoming, Incoming, impl Future<Output = ()> + Send) {
     let ((members, known), (anonymous, unknown)) = (mpsc::channel(WAITING_MAX), mpsc::channel(WAITING_MAX));
     let (plain, log_throttle) = (CancellationToken::new(), Arc::default());
-    let acceptor = Acceptor { keyring, limits, plain, members, anonymous, log_throttle };
+    let acceptor = Acceptor { peers, limits, plain, members, anonymous, log_throttle };
     let accepting = async move {
         let (tasks, served) = (TaskTracker::new(), acceptor.members.clone());
         let accepted = async {
             tokio::join!(
-                close_plaintext(acceptor.keyring.clone(), &acceptor.plain),
+                close_plaintext(acceptor.peers.keyring().clone(), &acceptor.plain),
                 acceptor.accept(&listener, &stop, &tasks)
             )
         };
@@ -132,7 +136,7 @@ impl Acceptor {
     }
 
     fn log_rejection(&self, addr: SocketAddr, reason: &str) {
-        if self.log_throttle.is_due() {
+        if reason != NO_CERTIFICATE && self.log_throttle.is_due() {
             tracing::warn!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
         } else {
             tracing::debug!(from = %addr.ip(), "rejected a connection to the peer port: {reason}");
@@ -150,15 +154,21 @@ impl Acceptor {
         let mut first = [0];
         let peeked = timeout(limit, stream.peek(&mut first)).await;
         let peeked = peeked.map_err(|_| "the client sent no data")?.map_err(|error| error.to_string())?;
-        let (stream, tls, plain) = match (peeked == 1 && first[0] == HANDSHAKE, self.keyring.tls_mode()) {
+        let (stream, tls, plain) = match (peeked == 1 && first[0] == HANDSHAKE, self.peers.keyring().tls_mode()) {
             (true, TlsMode::Both | TlsMode::Tls) => {
-                let (stream, tls) = handshake(stream, &self.keyring, limit).await?;
+                let (stream, tls) = handshake(stream, self.peers.keyring(), limit).await?;
                 // Give a TLS connection a token that is never cancelled, because the migration to TLS closes only
                 // plaintext connections.
                 (stream, Some(tls), CancellationToken::new())
             }
-            (true, TlsMode::Plain) => return Err("the client uses TLS, but this cluster was created without it".into()),
+            (true, TlsMode::Plain) => return Err(NO_CERTIFICATE.into()),
             (false, TlsMode::Tls) => return Err("the client does not use TLS".into()),
+            (false, _) if !self.peers.admits_plaintext(addr.ip()).await => {
+                return Err(
+                    "the client does not use TLS, and its address is in no peer URL of a member that may do so. If the \
+                     nodes connect from other addresses, create the cluster with autoradio-node init and join".into(),
+                );
+            }
             (false, TlsMode::Plain | TlsMode::Both) => (Stream::Plain(stream), None, self.plain.clone()),
         };
         let cut = CloseSignal::new(wait_for_close(plain, permit.clone()));

@@ -80,7 +80,7 @@ pub fn serve(
             .max_decoding_message_size(MESSAGE_MAX_BYTES)
             .max_encoding_message_size(MESSAGE_MAX_BYTES);
         let peer = tonic::service::interceptor::InterceptedService::new(peer, check);
-        let (members, anonymous, accepting) = accept(listener, raft.peers().keyring().clone(), limits, stop.clone());
+        let (members, anonymous, accepting) = accept(listener, raft.peers().clone(), limits, stop.clone());
         let join = JoinServer::new(JoinService { raft, limits: JoinLimits::default() });
         let serve = |incoming: Incoming, streams: u32, (stream, connection): (u32, u32)| {
             let incoming = ReceiverStream::new(incoming).map(|accepted| accepted.map(CoalescingStream::new));

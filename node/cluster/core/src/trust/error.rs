@@ -47,7 +47,7 @@ pub enum TrustError {
 }
 
 impl TrustError {
-    pub(super) fn crypto(what: &'static str) -> impl FnOnce(rcgen::Error) -> Self {
+    pub(crate) fn crypto(what: &'static str) -> impl FnOnce(rcgen::Error) -> Self {
         move |error| Self::Crypto { what, reason: error.to_string() }
     }
 }

@@ -30,7 +30,7 @@ const ALPN: &[u8] = b"h2";
 /// Whether connections between nodes use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsMode {
-    /// Plaintext only, because the administrator chose so.
+    /// Plaintext only, until the leader has created the CA.
     Plain,
     /// TLS where the peer supports it, while the cluster migrates to TLS.
     Both,
@@ -120,7 +120,7 @@ impl Keyring {
         self.inner.tls_mode.value()
     }
 
-    /// Subscribes to the TLS mode. Receivers are also notified when the certificate is renewed.
+    /// Subscribes to the TLS mode. Receivers are also notified of a new certificate and of the CA's key.
     #[must_use]
     pub fn watch_tls_mode(&self) -> watch::Receiver<TlsMode> {
         self.inner.tls_mode.subscribe()
@@ -168,7 +168,7 @@ impl Keyring {
         }
         inner.credentials.store(Some(Arc::new(credentials)));
         inner.tls_mode.send_replace(wire);
-        Ok(())
+        files::remove(&inner.folder.join("joining.key"))
     }
 
     /// Writes the credentials of a new node into its data folder.
@@ -206,14 +206,14 @@ impl Keyring {
 
     /// The key of a joining node. It is generated once and kept on disk until the node has its certificate.
     pub fn joining_key(data_dir: &Path) -> Result<KeyPair, TrustError> {
-        let path = data_dir.join("tls/joining.key");
-        if let Some(key) = files::read(&path)?
+        let path = &data_dir.join("tls/joining.key");
+        if let Some(key) = files::read(path)?
             && let Ok(key) = KeyPair::from_pem(&key)
         {
             return Ok(key);
         }
         let key = super::generate_key().map_err(TrustError::crypto("generating this node's key"))?;
-        files::write(&path, &key.serialize_pem())?;
+        files::write(path, &key.serialize_pem())?;
         Ok(key)
     }
 
@@ -221,6 +221,7 @@ impl Keyring {
     pub fn install_authority(&self, authority: Authority) -> Result<(), TrustError> {
         files::write(&self.inner.folder.join("ca.key"), &authority.key_pem())?;
         self.inner.authority.store(Some(Arc::new(authority)));
+        self.inner.tls_mode.send_modify(|_| {});
         Ok(())
     }
 

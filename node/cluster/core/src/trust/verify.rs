@@ -159,7 +159,8 @@ impl CallerVerifier {
 
 /// Verifies the server's CA against the hash in a join token, before any request is sent.
 pub struct JoinVerifier {
-    ca_hash: [u8; CA_HASH_BYTES],
+    /// `None` trusts the CA that the server presents.
+    ca_hash: Option<[u8; CA_HASH_BYTES]>,
     found: Mutex<Option<(PeerName, CertificateDer<'static>)>>,
 }
 
@@ -173,7 +174,13 @@ impl JoinVerifier {
     /// A verifier for the CA hash from a join token.
     #[must_use]
     pub fn new(ca_hash: [u8; CA_HASH_BYTES]) -> Arc<Self> {
-        Arc::new(Self { ca_hash, found: Mutex::default() })
+        Arc::new(Self { ca_hash: Some(ca_hash), found: Mutex::default() })
+    }
+
+    /// A verifier for a node that has no token, and knows its cluster only by address.
+    #[must_use]
+    pub fn for_any_ca() -> Arc<Self> {
+        Arc::new(Self { ca_hash: None, found: Mutex::default() })
     }
 
     /// The TLS configuration for connecting to a member in order to join.
@@ -247,7 +254,9 @@ impl ServerCertVerifier for JoinVerifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let is_pinned = |ca: &&CertificateDer<'_>| spki_hash(ca).is_ok_and(|hash| hash.starts_with(&self.ca_hash));
+        let is_pinned = |ca: &&CertificateDer<'_>| {
+            spki_hash(ca).is_ok_and(|hash| self.ca_hash.is_none_or(|pin| hash.starts_with(&pin)))
+        };
         let ca = intermediates.iter().find(is_pinned).ok_or(VerifyError::TokenCaMismatch)?;
         let name = verify_node_certificate(certificate, intermediates, ca, [now; 2], KeyUsage::server_auth())?;
         *self.found.lock().expect("the lock is not poisoned") = Some((name, ca.clone().into_owned()));

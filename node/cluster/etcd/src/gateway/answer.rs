@@ -35,7 +35,7 @@ struct Failure<'a> {
 }
 
 /// The JSON error response for `status`.
-pub(super) fn error_response(status: &Status) -> Response {
+pub(crate) fn error_response(status: &Status) -> Response {
     let failure = Failure { error: status.message(), code: i32::from(status.code()), message: status.message() };
     (http_code(status.code()), axum::Json(failure)).into_response()
 }

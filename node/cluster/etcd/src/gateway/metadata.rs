@@ -1,12 +1,13 @@
 //! Builds the gRPC request for a gateway request, and converts its headers into metadata.
 
-use autoradio_cluster::tls::PeerAddress;
+use autoradio_cluster::{caller::Requester, tls::PeerAddress};
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderName, HeaderValue, Request, header, request::Parts},
 };
 
 use super::method::Method;
+use crate::context::NeedsLogin;
 
 /// A header with this prefix becomes metadata under the rest of its name.
 const PREFIX: &str = "grpc-metadata-";
@@ -27,6 +28,12 @@ pub(super) fn call(method: &Method, parts: &Parts, body: Body) -> Request<Body> 
     *call.headers_mut() = headers(&parts.headers);
     if let Some(address) = parts.extensions.get::<PeerAddress>() {
         call.extensions_mut().insert(*address);
+    }
+    if let Some(requester) = parts.extensions.get::<Requester>() {
+        call.extensions_mut().insert(requester.clone());
+    }
+    if let Some(needs_login) = parts.extensions.get::<NeedsLogin>() {
+        call.extensions_mut().insert(*needs_login);
     }
     call
 }

@@ -31,9 +31,8 @@ use prost_reflect::{DescriptorPool, DynamicMessage, prost::Message};
 use tonic::Status;
 use tower::ServiceExt;
 
-use self::{
-    answer::error_response, conversions::Conversions, lines::JsonLines, method::Method, requests::RequestStream,
-};
+pub(crate) use self::answer::error_response;
+use self::{conversions::Conversions, lines::JsonLines, method::Method, requests::RequestStream};
 use super::limits::REQUEST_MAX_BYTES;
 
 /// Maximum size of a request body: the largest request in base64, plus room for the JSON syntax.

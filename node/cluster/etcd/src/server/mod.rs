@@ -2,6 +2,7 @@
 //!
 //! The client port and the admin socket use this server.
 
+pub mod admission;
 mod etcdctl_authority;
 mod limits;
 mod overload;

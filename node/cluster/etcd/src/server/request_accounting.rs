@@ -18,6 +18,7 @@ use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use tower::ServiceExt;
 
 use super::{
+    admission::TcpCaller,
     overload,
     request_deadline::{DeadlineBody, has_streaming_response},
     request_limits::{RequestLimiter, RequestPermit},
@@ -32,6 +33,7 @@ pub(super) struct ConnectionService {
     name: Option<PeerCommonName>,
     user: Option<SocketUser>,
     encrypted: Option<Encrypted>,
+    tcp: Option<TcpCaller>,
     permit: Arc<ConnectionPermit>,
     requests: Arc<RequestLimiter>,
     unread: Arc<UnreadTracker>,
@@ -47,7 +49,18 @@ impl ConnectionService {
         request_timeout: Duration,
     ) -> Self {
         let (address, name, user) = (opened.address.map(PeerAddress), opened.name.clone(), opened.user.clone());
-        Self { router, address, name, user, encrypted: opened.encrypted, permit, requests, unread, request_timeout }
+        Self {
+            router,
+            address,
+            name,
+            user,
+            encrypted: opened.encrypted,
+            tcp: opened.tcp.clone(),
+            permit,
+            requests,
+            unread,
+            request_timeout,
+        }
     }
 }
 
@@ -76,6 +89,9 @@ impl hyper::service::Service<Request<Incoming>> for ConnectionService {
         }
         if let Some(encrypted) = self.encrypted {
             request.extensions_mut().insert(encrypted);
+        }
+        if let Some(tcp) = &self.tcp {
+            request.extensions_mut().insert(tcp.clone());
         }
         let (head, body) = request.into_parts();
         let unread = (!has_streaming_response(head.uri.path())).then(|| self.unread.clone());

@@ -12,7 +12,7 @@ use tokio::{
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
 };
 
-use super::limits::TCP_USER_TIMEOUT;
+use super::{admission::TcpCaller, limits::TCP_USER_TIMEOUT};
 
 /// A listening socket.
 pub enum Listener {
@@ -46,6 +46,7 @@ pub(super) struct ReadyConnection {
     pub(super) name: Option<PeerCommonName>,
     pub(super) user: Option<SocketUser>,
     pub(super) encrypted: Option<Encrypted>,
+    pub(super) tcp: Option<TcpCaller>,
 }
 
 impl Listener {
@@ -85,17 +86,34 @@ impl RawConnection {
             Self::Tcp(stream, _) => {
                 prepare(&stream)?;
                 stream.peek(&mut [0]).await?;
-                Ok(ReadyConnection { stream: Box::new(stream), address, name: None, user: None, encrypted: None })
+                let tcp = Some(TcpCaller::new(&stream, false)?);
+                Ok(ReadyConnection { stream: Box::new(stream), address, name: None, user: None, encrypted: None, tcp })
             }
             Self::Tls(stream, _, live) => {
                 prepare(&stream)?;
                 let (stream, name) = tls::accept(stream, live.current()).await?;
-                Ok(ReadyConnection { stream: Box::new(stream), address, name, user: None, encrypted: Some(Encrypted) })
+                let (socket, tls) = stream.get_ref();
+                let tcp = Some(TcpCaller::new(socket, tls.peer_certificates().is_some())?);
+                Ok(ReadyConnection {
+                    stream: Box::new(stream),
+                    address,
+                    name,
+                    user: None,
+                    encrypted: Some(Encrypted),
+                    tcp,
+                })
             }
             Self::Unix(stream) => {
                 let uid = stream.peer_cred()?.uid();
                 let user = tokio::task::spawn_blocking(move || SocketUser::of(uid)).await.map_err(io::Error::other)?;
-                Ok(ReadyConnection { stream: Box::new(stream), address, name: None, user: Some(user), encrypted: None })
+                Ok(ReadyConnection {
+                    stream: Box::new(stream),
+                    address,
+                    name: None,
+                    user: Some(user),
+                    encrypted: None,
+                    tcp: None,
+                })
             }
         }
     }

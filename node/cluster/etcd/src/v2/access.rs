@@ -1,4 +1,4 @@
-//! Authorises `/v2/members` requests when auth is enabled. It accepts Basic authentication (from etcdctl's
+//! Authorises `/v2/members` requests. It accepts Basic authentication (from etcdctl's
 //! `--username`), a token or a certificate.
 //! etcd kept separate users for its v2 API; autoradio uses the v3 users for both.
 
@@ -6,14 +6,10 @@ use std::net::IpAddr;
 
 use autoradio_cluster::{caller::Requester, tls::PeerAddress};
 use autoradio_machine::Access;
-use autoradio_text::base64;
-use axum::{
-    extract::Request,
-    http::{StatusCode, header::AUTHORIZATION},
-};
+use axum::{extract::Request, http::StatusCode};
 
 use super::answer::Error;
-use crate::context::Context;
+use crate::{context::Context, server::admission::basic_login};
 
 /// The v2 API's error for an unauthorised caller.
 fn insufficient() -> Error {
@@ -29,18 +25,16 @@ pub(super) struct RequestCredentials {
 
 impl RequestCredentials {
     pub(super) fn of(request: &Request) -> Self {
-        let basic = request.headers().get(AUTHORIZATION).and_then(|value| basic(value.to_str().ok()?));
+        let basic = basic_login(request.headers());
         let from = request.extensions().get().map(|PeerAddress(address)| address.ip());
         Self { requester: Requester::from_parts(request.extensions(), request.headers()), basic, from }
     }
 
     /// Returns the caller if it has `access`.
     pub(super) async fn check(self, context: &Context, access: Access<'_>) -> Result<Requester, Error> {
-        if !context.raft.read(autoradio_machine::Machine::auth_enabled) {
-            return Ok(self.requester);
-        }
-        let requester = match self.basic {
-            Some((user, password)) => match context.raft.check_password(&user, &password, self.from).await {
+        let is_enabled = context.raft.read(autoradio_machine::Machine::auth_enabled);
+        let requester = match self.basic.zip(self.from).filter(|_| is_enabled) {
+            Some(((user, password), from)) => match context.raft.check_password(&user, &password, from).await {
                 Ok(_) => self.requester.as_user(&user),
                 Err(error) if error.refusal().is_some() => return Err(insufficient()),
                 Err(error) => return Err(Error::from(&error)),
@@ -49,24 +43,5 @@ impl RequestCredentials {
         };
         let permitted = context.raft.read_as(&requester, |machine, who| machine.permit(who, access)).await;
         permitted.map(|()| requester).map_err(|_| insufficient())
-    }
-}
-
-fn basic(value: &str) -> Option<(String, String)> {
-    let decoded = base64::decode(value.strip_prefix("Basic ")?.trim().as_bytes())?;
-    let (user, password) = std::str::from_utf8(&decoded).ok()?.split_once(':')?;
-    Some((user.to_owned(), password.to_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn basic_credentials_are_read_and_nothing_else() {
-        assert_eq!(basic("Basic cm9vdDpwOnc="), Some(("root".into(), "p:w".into())));
-        for bad in ["", "Basic", "Basic !!", "Basic cm9vdA==", "Bearer cm9vdDpwOnc="] {
-            assert_eq!(basic(bad), None, "{bad}");
-        }
     }
 }

@@ -3,9 +3,6 @@
 
 use autoradio_machine::{Catalog, MountName};
 
-/// The text that public pages show instead of the problems that name a hidden mount.
-const PROBLEMS_WITHHELD: &str = "Some problems are shown only by radioctl status.";
-
 /// Whether the mount must be omitted from pages that need no login.
 #[must_use]
 pub fn is_hidden(catalog: &Catalog, name: &MountName) -> bool {
@@ -33,25 +30,13 @@ pub fn authenticator(catalog: &Catalog, name: &MountName) -> Option<&'static str
 #[must_use]
 pub fn is_public(catalog: &Catalog, name: &MountName) -> bool {
     let is_set = catalog.mounts.get(name).is_some_and(|mount| mount.public);
-    is_set && !is_hidden(catalog, name) && !is_protected(catalog, name)
+    is_set && is_listed(catalog, name)
 }
 
-/// The problems that a public page may show. Problems are free text, so each one is searched for hidden names.
+/// Whether public pages may list the mount, and show what it plays.
 #[must_use]
-pub fn public_problems(catalog: &Catalog, mut problems: Vec<String>) -> Vec<String> {
-    let count = problems.len();
-    for hidden in catalog.mounts.keys().filter(|name| count > 0 && is_hidden(catalog, name)) {
-        problems.retain(|problem| !mentions(problem, hidden.as_str()));
-    }
-    if problems.len() < count {
-        problems.push(PROBLEMS_WITHHELD.to_owned());
-    }
-    problems
-}
-
-/// Whether `text` contains `name`, other than as the start of a longer word.
-fn mentions(text: &str, name: &str) -> bool {
-    text.match_indices(name).any(|(at, _)| !text[at + name.len()..].starts_with(char::is_alphanumeric))
+pub fn is_listed(catalog: &Catalog, name: &MountName) -> bool {
+    !is_hidden(catalog, name) && !is_protected(catalog, name)
 }
 
 #[cfg(test)]
@@ -90,13 +75,5 @@ mod tests {
             }
         }
         assert!(!is_public(&catalog(Mount::default()), &name("/a")));
-    }
-
-    #[test]
-    fn problems_that_name_a_hidden_mount_are_withheld() {
-        let problems = ["no audio for /b, /a.", "/about is silent", "host1: /copy has no encoder"].map(String::from);
-        let hidden = catalog(Mount { hidden: true, ..Mount::default() });
-        assert_eq!(public_problems(&hidden, problems.to_vec()), ["/about is silent", PROBLEMS_WITHHELD]);
-        assert_eq!(public_problems(&catalog(Mount::default()), problems.to_vec()), problems);
     }
 }

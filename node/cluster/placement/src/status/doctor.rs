@@ -111,15 +111,8 @@ impl Finding {
 /// Reports whether the client port needs a login. An open port is only a note, because it is the default.
 #[must_use]
 pub fn check_authentication(is_enabled: bool) -> Finding {
-    if is_enabled {
-        return Finding::ok("access", "Other programs need a login on port 2379.");
-    }
-    Finding::note(
-        "access",
-        "Other programs need no login, so anyone who can connect to their port (2379) is an owner of the station. By \
-         default, that is every local account on every server.",
-        format!("Add a user for each program that uses this port, and then require a login{}.", Action::EnableAuth),
-    )
+    let exception = if is_enabled { "" } else { ", except for the servers' administrators and trusted networks" };
+    Finding::ok("access", format!("Other programs need a login on port 2379{exception}."))
 }
 
 /// Runs the checks of the cluster and its nodes. `delegation` is the result of looking up the cluster's domain in public DNS; `None` without a

@@ -59,8 +59,8 @@ fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Moun
         let Err(AudioRefusal::Protected(protected)) = refusal else { return None };
         Some(format!(
             "{name} does not play its fallback {other}, because {protected} has listener rules. To pass that audio on, \
-             an owner must clear the fallback, and set it again{}.",
-            Action::EditMount.on(name).with("--clear fallback")
+             an owner must set the fallback again{}.",
+            Action::EditMount.on(name).with("--fallback MOUNT")
         ))
     });
     closed.into_iter().chain(fallbacks)

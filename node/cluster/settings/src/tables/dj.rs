@@ -19,10 +19,18 @@ settings_table! {
             "slot",
             "Times",
             Items("SLOT", Slot::PER_DJ_MAX),
-            "A weekly time in the station's time zone, such as \"Tue 20:00-22:00\" or \"Mon-Fri 7-9am\". Without times \
-             or shows, the DJ may go on air whenever they like",
+            "A weekly time in the station's time zone, such as \"Tue 20:00-22:00\" or \"Mon-Fri 7-9am\"",
         )
+        .restriction()
         .parser(|text| Slot::parse_all(&[text.to_owned()]).map(|_| text.into()).map_err(reason)),
+        any_time: Setting::new(
+            "any-time",
+            "Any time",
+            Switch,
+            "Let a DJ without times or shows go on air whenever they like. It is off once a DJ has had a time",
+        )
+        .default("true")
+        .restriction(),
         priority: Setting::new(
             "priority",
             "Priority",
@@ -31,8 +39,8 @@ settings_table! {
              who is on air keeps the old priority until they go off air",
         )
         .default("0"),
-        from_ms: Setting::new("from", "Valid from", Time, "When the DJ's access starts"),
-        until_ms: Setting::new("until", "Valid until", Time, "When the DJ's access ends. A connected DJ is then disconnected"),
+        from_ms: Setting::new("from", "Valid from", Time, "When the DJ's access starts").restriction(),
+        until_ms: Setting::new("until", "Valid until", Time, "When the DJ's access ends. A connected DJ is then disconnected").restriction(),
         library: Setting::new(
             "library",
             "May play from the library",

@@ -55,7 +55,8 @@ settings_table! {
             "Maximum number of listeners on all servers together",
         )
         .default("no limit")
-            .shown_when_unset("no limit"),
+            .shown_when_unset("no limit")
+        .restriction(),
         public: Setting::new(
             "public",
             "List in the directory",
@@ -189,7 +190,8 @@ settings_table! {
             "Keep it off the public page",
             Switch,
             "Keep the mount off all public pages and status documents. Its URLs still play",
-        ),
+        )
+        .restriction(),
         intro: Setting::new(
             "intro",
             "Intro",
@@ -209,27 +211,30 @@ settings_table! {
             "Port for SHOUTcast v1 sources. In the encoder, enter this port number minus 1",
         )
         .default("8001"),
-        private: Setting::new("private", "Members only", Switch, "Require a signed link to listen"),
+        private: Setting::new("private", "Members only", Switch, "Require a signed link to listen").restriction(),
         require_account: Setting::new(
             "require-account",
             "Require account",
             Switch,
             "Require a listener account to listen. Adding an account turns this on",
-        ),
+        )
+        .restriction(),
         auth_url: Setting::new(
             "auth-url",
             "Auth URL",
             Text("URL"),
             "URL that admits or rejects each new listener, like Icecast's listener_add",
         )
-        .limits(AUTH_URL_LIMITS),
+        .limits(AUTH_URL_LIMITS)
+        .restriction(),
         auth_remove_url: Setting::new(
             "auth-remove-url",
             "Auth URL for leaving",
             Text("URL"),
             "URL that is notified when a listener leaves, like Icecast's listener_remove",
         )
-        .limits(AUTH_URL_LIMITS),
+        .limits(AUTH_URL_LIMITS)
+        .restriction(),
         auth_header: Setting::new(
             "auth-header",
             "Auth header",
@@ -237,7 +242,8 @@ settings_table! {
             "Header that the auth URL must return to admit a listener",
         )
         .default("icecast-auth-user: 1")
-            .limits(HEADER_LIMITS),
+            .limits(HEADER_LIMITS)
+        .restriction(),
         auth_timelimit_header: Setting::new(
             "auth-timelimit-header",
             "Auth time limit header",
@@ -245,45 +251,52 @@ settings_table! {
             "Name of the header in the auth URL's response that limits the listening time, in seconds",
         )
         .default("icecast-auth-timelimit")
-        .limits(HEADER_LIMITS),
+        .limits(HEADER_LIMITS)
+        .restriction(),
         auth_forward_headers: Setting::new(
             "auth-forward-headers",
             "Auth forward headers",
             List("HEADER", Mount::AUTH_FORWARD_HEADERS_MAX),
             "Which of the listener's request headers are forwarded to the auth URL",
-        ),
+        )
+        .restriction(),
         auth_header_prefix: Setting::new(
             "auth-header-prefix",
             "Auth header prefix",
             Text("TEXT"),
             "Prefix of the form fields that carry the forwarded headers",
         )
-        .limits(HEADER_LIMITS),
+        .limits(HEADER_LIMITS)
+        .restriction(),
         allow_countries: Setting::new(
             "allow-countries",
             "Allow countries",
             List("CODE", Mount::COUNTRIES_MAX),
             "Admit only listeners from these countries, such as DE,AT. Needs a country database",
-        ),
+        )
+        .restriction(),
         deny_countries: Setting::new(
             "deny-countries",
             "Deny countries",
             List("CODE", Mount::COUNTRIES_MAX),
             "Reject listeners from these countries. Needs a country database",
-        ),
+        )
+        .restriction(),
         max_listen_time_ms: Setting::new(
             "max-listen-time",
             "Maximum listening time",
             Duration(Mount::MAX_LISTEN_TIME_MS),
             "How long a listener may stay connected",
         )
-        .default("no limit"),
+        .default("no limit")
+        .restriction(),
         record_s: Setting::new(
             "record",
             "Keep recordings for",
             LongDuration(Mount::RECORD_S),
             "Record the mount, and keep the recordings for this long",
-        ),
+        )
+        .restriction(),
         rewind_s: Setting::new(
             "rewind",
             "Rewind",

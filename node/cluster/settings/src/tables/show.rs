@@ -52,11 +52,12 @@ settings_table! {
             "weekly, every-second-week or once; or first to fifth or last, for that weekday of each month",
         )
         .default("weekly")
-        .parser(|text| text.parse::<Recurrence>().map(|runs| runs.to_string().into())),
+        .parser(|text| text.parse::<Recurrence>().map(|runs| runs.to_string().into()))
+        .restriction(),
         from: Option<String> = Setting::new("from", "First date", Text("DATE"), "The first date, such as 2027-01-05")
             .default("today")
             .permanent(),
-        until: Option<String> = Setting::new("until", "Last date", Text("DATE"), "The last date"),
+        until: Option<String> = Setting::new("until", "Last date", Text("DATE"), "The last date").restriction(),
         playlist: Option<String> = Setting::new("playlist", "Playlist", Text("NAME"), "Play this playlist")
             .excludes(&["relay", "repeat-of"]),
         track: Option<String> = Setting::new("track", "Track", Text("TRACK"), "Play this track of the library once, such as a fetched one")
@@ -98,7 +99,8 @@ settings_table! {
             "How long an episode is public, from the end of its broadcast",
         )
         .default("14d")
-        .parser(parse_expiry),
+        .parser(parse_expiry)
+        .restriction(),
         author: Setting::new("author", "Author", Text("TEXT"), "The feed's author").default("the mount's name"),
         language: Setting::new("language", "Language", Text("CODE"), "The feed's language, such as en, de or pt-br"),
         category: Setting::new(

@@ -55,6 +55,7 @@ pub(super) fn mount(row: &Row<'_>) -> Mount {
         max_listener_duration_s: row.number("max_listener_duration"),
         intro_path: row.text("intro_path"),
         custom_listen_url: row.text("custom_listen_url"),
+        has_login: row.text("frontend_config").to_lowercase().contains("authentication"),
         has_custom_config: !row.text("frontend_config").trim().is_empty(),
     }
 }

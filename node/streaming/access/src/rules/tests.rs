@@ -28,7 +28,7 @@ fn opens(catalog: &Catalog, proof: Proof) -> [bool; 3] {
 
 #[test]
 fn link_opens_its_mount_and_derived_mounts_while_its_secret_is_current() {
-    let link = |mount, key_id| Proof::Link { mount: name(mount), key_id, only: Vec::new() };
+    let link = |mount, key_id| Proof::Link { mount: name(mount), key_id, only: Vec::new(), maker: None };
     let private = catalog(Mount { private: true, ..Mount::default() });
     assert_eq!(opens(&private, link("/a", 7)), [true, true, false]);
     assert_eq!(opens(&private, link("/low", 7)), [false, true, false]);

@@ -97,8 +97,7 @@ impl Ingest {
             let room = most - found.len();
             found.extend(unnamed_djs(mount, on_air, password).take(room).map(|reading| (name, mount, reading)));
         }
-        let attempts: Vec<_> = found.iter().map(|(_, _, reading)| (reading.hash, reading.password)).collect();
-        let index = password::first_match(&attempts, Some(from)).await?;
+        let index = self.first_match(&Vec::from_iter(found.iter().map(|(_, _, reading)| reading)), from).await?;
         let (name, mount, reading) = index.and_then(|index| found.get(index)).ok_or(IngestError::Unauthorized)?;
         let password = reading.password.to_owned();
         let credentials = match reading.account {
@@ -138,13 +137,30 @@ impl Ingest {
         };
         self.context().metrics.rejections.record_credentials(name.as_str(), from);
         let readings = readings(mount, user, password);
-        let attempts: Vec<_> = readings.iter().map(|reading| (reading.hash, reading.password)).collect();
-        let found = password::first_match(&attempts, Some(from)).await?.and_then(|index| readings.get(index));
+        let found = self.first_match(&Vec::from_iter(&readings), from).await?.and_then(|index| readings.get(index));
         let reading = found.filter(|reading| reading.is_user_valid).ok_or(IngestError::Unauthorized)?;
         if reading.account.is_none_or(str::is_empty) {
             self.upgrade_hash(name, reading);
         }
         self.identity(mount, reading.account).await
+    }
+
+    /// The position of the first reading whose password is right. A password that a DJ has chosen can be guessed, so
+    /// it has the console's limit on wrong passwords. That limit never locks out a generated one.
+    async fn first_match(&self, readings: &[&Reading<'_>], from: IpAddr) -> Result<Option<usize>, IngestError> {
+        let is_chosen = |it: &Reading<'_>| it.account.is_some_and(|dj| !dj.is_empty()) && !password::is_quick(it.hash);
+        let check = async |with_chosen: bool| {
+            let positions = Vec::from_iter((0..readings.len()).filter(|at| with_chosen || !is_chosen(readings[*at])));
+            let attempts = Vec::from_iter(positions.iter().map(|at| (readings[*at].hash, readings[*at].password)));
+            Ok(password::first_match(&attempts, Some(from)).await?.map(|at| positions[at]))
+        };
+        let Some(dj) = readings.iter().find(|it| is_chosen(it)).and_then(|it| it.account) else {
+            return check(true).await;
+        };
+        match self.context().raft.guesses().run(dj, from, check(true), |found| matches!(found, Ok(None))).await {
+            Ok(found) => found,
+            Err(throttled) => check(false).await?.map(Some).ok_or(IngestError::Throttled(throttled)),
+        }
     }
 
     /// Applies the schedule and the priority of an authenticated account.

@@ -36,6 +36,9 @@ pub enum IngestError {
     /// could take stations off the air by filling the queue with guesses.
     #[error(transparent)]
     PasswordChecksBusy(#[from] password::Busy),
+    /// Too many wrong passwords were tried for the DJ.
+    #[error(transparent)]
+    Throttled(password::Throttled),
     /// The connection limiter evicted the connection before it had authenticated.
     #[error("this node has too many connections and closed this one; try again")]
     Evicted,

@@ -36,6 +36,9 @@ pub enum Proof {
         /// The ids of the only mounts that the link opens. Empty if it has no such limit.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         only: Vec<UniqueId>,
+        /// Names the link's maker, if a user made it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        maker: Option<UniqueId>,
     },
     /// A listener account.
     Account {

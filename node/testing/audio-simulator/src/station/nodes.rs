@@ -17,6 +17,7 @@ use crate::machine::{
 
 /// The name of a `radioctl` command's process, and of the file with its output.
 pub(crate) const RADIOCTL: &str = "radioctl";
+pub(crate) const TOKEN_FILE: &str = "join-token";
 
 pub(crate) fn name(node: Host) -> String {
     format!("n{node}")
@@ -58,7 +59,8 @@ impl Nodes {
             "run --name {name} --data-dir {name} --domain radio.test --public-ip {address} --peer-ip {address} \
              --initial-cluster {} --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls \
              http://{address}:2380 --http-listen {address}:80 --https-listen none --dns-listen none --admin-socket {} \
-             --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 --log-level {} {}",
+             --trusted-networks {address} --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 \
+             --log-level {} {}",
             members.join(","),
             admin_socket(node),
             self.log_level,
@@ -102,7 +104,16 @@ impl Nodes {
     pub(crate) fn join(&self, node: Host) -> Command {
         let (member, socket) = (ip(node % self.count + 1), admin_socket(node));
         let own = format!("--name {0} --data-dir {0} --peer-ip {1} --public-ip {1}", name(node), ip(node));
-        self.command("autoradio-node", &format!("join http://{member}:2380 --admin-socket {socket} {own}"))
+        self.command(
+            "autoradio-node",
+            &format!("join {member} --token-file {TOKEN_FILE} --admin-socket {socket} {own}"),
+        )
+    }
+
+    /// The command that prints the token for [`Self::join`], and the node on which it runs.
+    pub(crate) fn create_token(&self, joiner: Host) -> (Command, Host) {
+        let member = joiner % self.count + 1;
+        (self.command(RADIOCTL, &format!("--socket {} token create", admin_socket(member))), member)
     }
 
     pub(crate) fn start_radioctl(&self, machines: &mut Machines, node: Host, arguments: &[&str]) -> anyhow::Result<()> {

@@ -19,11 +19,21 @@ const OPERATOR: &str = "operator";
 pub(super) struct Order {
     pub(super) fault: Fault,
     begins: bool,
+    /// Whether a node that must join has its token.
+    has_token: bool,
+}
+
+impl Order {
+    /// The node that needs a join token before the command can run.
+    fn needs_token(&self) -> Option<Host> {
+        let FaultKind::Leave(node) = self.fault.kind else { return None };
+        (!self.begins && !self.has_token).then_some(node)
+    }
 }
 
 impl World<'_> {
     pub(super) fn order(&mut self, fault: &Fault, begins: bool) -> anyhow::Result<()> {
-        let order = Order { fault: fault.clone(), begins };
+        let order = Order { fault: fault.clone(), begins, has_token: false };
         if self.command(&order).is_some() {
             self.orders.push_back(order);
         }
@@ -57,9 +67,17 @@ impl World<'_> {
         }
         if let Some(status) = self.machines.exited.remove(OPERATOR) {
             let order = self.orders.pop_front().context("the operator ran without an order")?;
-            self.end_order(order, status.success());
+            if status.success() && order.needs_token().is_some() {
+                self.orders.push_front(Order { has_token: true, ..order });
+            } else {
+                self.end_order(Order { has_token: false, ..order }, status.success());
+            }
         }
         let Some(order) = self.orders.front() else { return Ok(()) };
+        if let Some((mut command, member)) = order.needs_token().map(|node| self.nodes.create_token(node)) {
+            command.stdout(std::fs::File::create(self.machines.folder.join(nodes::TOKEN_FILE))?);
+            return self.machines.start(OPERATOR, member, &mut command, None);
+        }
         let Some((mut command, node)) = self.command(order).zip(self.node_for(&order.fault)) else { return Ok(()) };
         let words = Vec::from_iter(command.get_args().map(|word| word.to_string_lossy()));
         self.machines.note("COMMAND", format_args!("{} on n{node}", words.join(" ")));

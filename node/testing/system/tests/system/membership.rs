@@ -110,7 +110,7 @@ fn dead_node_is_removed_and_rejoins_with_a_new_id() {
     cluster.wait_log(3, "was removed from cluster");
     let message = cluster.log(3);
     assert!(message.contains("autoradio-node join HOST"), "it says how to go on: {message}");
-    assert_eq!(count_entries(&cluster.data_dir(3), "raft.removed-"), 1);
+    assert_eq!(["raft", "tls"].map(|name| count_entries(&cluster.data_dir(3), name)), [0, 0]);
     let served = cluster.testbed.exec(Host::Client, &["curl", "--silent", "http://10.77.0.3/healthz"]);
     assert_eq!(served.status.code(), Some(7), "nothing is served: {served:?}");
     let (code, _, message) = cluster.radioctl(3, &["status"]);

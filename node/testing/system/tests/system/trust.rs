@@ -1,11 +1,8 @@
 //! Authentication of peers and clients, tested with real processes and Debian's openssl, curl and etcdctl.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use autoradio_system::{Cluster, Host, OwnCa, TIMEOUT, Writer, own_etc, record_time, wait_until};
-
-/// The goal for the write outage during the change to TLS, which needs no restart and no election.
-const CHANGED_MAX: Duration = Duration::from_secs(1);
+use autoradio_system::{Cluster, Host, OwnCa, TIMEOUT, own_etc, wait_until};
 
 /// Runs a program on the client host. Returns its exit code and all of its output.
 fn at_client(cluster: &Cluster, line: &[&str]) -> (i32, String) {
@@ -17,34 +14,47 @@ fn at_client(cluster: &Cluster, line: &[&str]) -> (i32, String) {
 /// What `etcdctl member add` prints for the new member's environment.
 fn member_add(cluster: &Cluster, n: usize) -> Vec<String> {
     let (name, url) = (format!("host{n}"), format!("--peer-urls=http://{}:2380", Host::Node(n).ip()));
-    let (code, out, err) = cluster.etcdctl(1, &["member", "add", &name, &url]);
+    let (code, out, err) = cluster.exec(1, &["env", "ETCDCTL_API=3", "etcdctl", "member", "add", &name, &url]);
     assert_eq!(code, 0, "{out}{err}");
     let variables = out.lines().filter(|line| line.starts_with("ETCD_")).map(|line| line.replace('"', ""));
     std::iter::once("env".to_owned()).chain(variables).collect()
 }
 
-/// Three nodes without TLS, set up with etcd's variables and `etcdctl member add`.
-fn plain_cluster() -> Cluster {
-    let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
-    cluster
-        .set_command_prefix(1, ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380"].map(str::to_owned).to_vec());
+/// Three nodes, set up with etcd's variables and `etcdctl member add`. The last is added after `auth enable`.
+fn cluster_by_etcd_steps() -> Cluster {
+    let mut cluster = Cluster::idle(3, &["--icecast", "off", "--trusted-networks", "10.77.0.2"]);
+    let first =
+        ["env", "ETCD_INITIAL_CLUSTER=host1=http://10.77.0.1:2380", "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379"];
+    cluster.set_command_prefix(1, first.map(str::to_owned).to_vec());
     cluster.restart(1);
     wait_until("a cluster of one", TIMEOUT, || (cluster.status(1)["quorum"] == true).then_some(()));
     for n in [2, 3] {
+        if n == 3 {
+            only_local_administrators_need_no_login(&cluster);
+            let _ = cluster.radioctl_ok(1, &["auth", "enable"]);
+        }
         let words = member_add(&cluster, n);
         cluster.set_command_prefix(n, words);
         cluster.restart(n);
         cluster.wait_voters(1, n);
     }
-    (1..=3).for_each(|n| assert!(cluster.log(n).contains("not encrypted"), "it warns: {}", cluster.log(n)));
     cluster
 }
 
-/// Whether node `n`'s peer port accepts HTTP/2 without TLS.
-fn accepts_plaintext(cluster: &Cluster, n: usize) -> bool {
-    let url = format!("http://{}:2380/", Host::Node(n).ip());
-    let line = ["curl", "--silent", "--max-time", "3", "--http2-prior-knowledge", &url];
-    at_client(cluster, &line).0 == 0
+fn only_local_administrators_need_no_login(cluster: &Cluster) {
+    let read = |host, prefix: &[&str], address: &str| {
+        let url = format!("http://{address}:2379/v3/kv/range");
+        let output =
+            cluster.testbed.exec(host, &[prefix, &["curl", "--silent", "--data", r#"{"key":"YQ=="}"#, &url]].concat());
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    };
+    let nobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
+    for address in ["127.0.0.1", "10.77.0.1"] {
+        assert!(read(Host::Node(1), &[], address).contains("revision"));
+        assert!(read(Host::Node(1), &nobody, address).contains("trusted-networks"));
+    }
+    assert!(read(Host::Client, &[], "10.77.0.1").contains("trusted-networks"));
+    assert!(read(Host::Node(2), &nobody, "10.77.0.1").contains("revision"), "that host is trusted");
 }
 
 /// Calls host1's peer service over TLS in host2's name, optionally with a certificate and key. Returns curl's exit code
@@ -110,28 +120,18 @@ fn strangers_are_refused(cluster: &Cluster) {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn plain_cluster_switches_to_tls_under_load_and_then_rejects_strangers() {
-    let mut cluster = plain_cluster();
-    (1..=3).for_each(|n| assert!(accepts_plaintext(&cluster, n), "as the administrator wanted it"));
-    let (code, _, message) = cluster.radioctl(1, &["token", "create"]);
-    assert!(code == 1 && message.contains("radioctl cluster secure"), "{code} {message}");
-    let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
-    let since = SystemTime::now();
-    let message = cluster.radioctl_ok(2, &["cluster", "secure", "--yes"]);
+fn etcd_steps_end_in_a_cluster_that_rejects_strangers() {
+    let mut cluster = cluster_by_etcd_steps();
+    (1..=3).for_each(|n| assert!(!cluster.accepts_plaintext(n)));
+    let message = cluster.radioctl_ok(2, &["cluster", "secure"]);
     assert!(message.contains("All 3 nodes now use TLS"), "{message}");
-    for n in 1..=3 {
-        wait_until("plain connections are refused", TIMEOUT, || (!accepts_plaintext(&cluster, n)).then_some(()));
-    }
-    writer.wait_more(40);
-    record_time("writes pause during the change to TLS", writer.longest_gap(since), CHANGED_MAX);
 
     strangers_are_refused(&cluster);
-    // The node restarts with TLS and without the warning, although its environment still has the plain URLs.
+    // The node restarts with TLS, although its environment still has the plain URLs.
     assert_eq!(cluster.terminate(1), 0);
     cluster.restart(1);
     cluster.wait_healthy(1);
-    assert!(!cluster.log(1).contains("not encrypted"), "{}", cluster.log(1));
-    assert!(!accepts_plaintext(&cluster, 1));
+    assert!(!cluster.accepts_plaintext(1));
     let _ = cluster.token_file(3, "after");
 }
 

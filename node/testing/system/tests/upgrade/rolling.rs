@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use autoradio_etcd::backup;
 use autoradio_machine::Level;
 use autoradio_system::{
-    Cluster, TIMEOUT,
+    Cluster, Host, TIMEOUT,
     release::{
         shell_ok, state, wait_healthy, work_dir,
         workload::{every_command, move_leader, newest_snapshot, wait_alike, write_until_snapshot},
@@ -71,6 +71,31 @@ fn three_nodes_are_upgraded_without_losing_a_frame() {
 #[ignore = "needs root, network namespaces and the latest release"]
 fn two_nodes_are_upgraded_without_losing_a_frame() {
     upgrade_on_air(2);
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and the latest release"]
+fn cluster_without_tls_gets_it_without_losing_a_frame() {
+    let members = Vec::from_iter((1..=3).map(|n| format!("host{n}=http://{}:2380", Host::Node(n).ip())));
+    let mut cluster = Cluster::idle(3, &["--icecast", "off", "--initial-cluster", &members.join(",")]);
+    for n in 1..=3 {
+        cluster.install(n, Some(old_binaries()));
+        cluster.supervise(n);
+        cluster.restart(n);
+    }
+    (1..=3).for_each(|n| wait_healthy(&cluster, n));
+    assert!((1..=3).all(|n| cluster.accepts_plaintext(n)));
+    let mut broadcast = Broadcast::start(&cluster, 3);
+    for n in 1..=3 {
+        replace(&mut cluster, 3, n, None);
+        broadcast.assert_playing();
+    }
+    wait_until("only TLS is accepted", TIMEOUT, || (1..=3).all(|n| !cluster.accepts_plaintext(n)).then_some(()));
+    // The node's options still have the plain URLs.
+    replace(&mut cluster, 3, 1, None);
+    every_command(&cluster, 1, 1);
+    wait_alike(&cluster, 3);
+    broadcast.assert_lossless();
 }
 
 #[test]

@@ -34,23 +34,31 @@ fn database(lower: &str, upper: &str) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn country_lists_follow_the_database_and_a_missing_one_opens_no_allow_list() {
+async fn country_lists_follow_the_database_and_a_missing_one_admits_nobody() {
     let cluster = Cluster::start_with(1, |_, config| config.trusted_proxies = vec!["127.0.0.1".parse().unwrap()]).await;
     let (context, dir, germany) = (cluster.context(0), tempfile::tempdir().unwrap(), vec!["DE".to_owned()]);
+    let settings = Some(MountSettings { deny_countries: germany.clone(), ..Default::default() });
+    let request = autoradio_proto::admin::CreateMountRequest { name: "/deny".into(), settings, ..Default::default() };
+    let refused = admin(context).await.create_mount(request).await.unwrap_err();
+    assert!(refused.message().contains("need a country database"), "{refused}");
+    let path = dir.path().join("countries.mmdb");
+    let request = SetSettingRequest { name: "country-database".into(), value: path.display().to_string() };
+    let refused = admin(context).await.set_setting(request.clone()).await.unwrap_err();
+    assert!(refused.message().contains("No such file"), "{refused}");
+    std::fs::write(&path, "").unwrap();
+    admin(context).await.set_setting(request).await.unwrap();
+    std::fs::remove_file(&path).unwrap();
     let _allow =
         on_air(&cluster, "/allow", MountSettings { allow_countries: germany.clone(), ..Default::default() }, 50).await;
     let _deny = on_air(&cluster, "/deny", MountSettings { deny_countries: germany, ..Default::default() }, 50).await;
     let [lower, upper, unknown] =
         ["10.0.0.1", "203.0.113.9", "2001:db8::1"].map(|ip| format!("X-Forwarded-For: {ip}\r\n"));
     let statuses = async |from: &str| [status(context, "/allow", from).await, status(context, "/deny", from).await];
-    wait_for_problem(context, "no country database is set", true).await;
-    assert_eq!(statuses(&lower).await, [503, 200]);
 
-    let path = dir.path().join("countries.mmdb");
-    let request = SetSettingRequest { name: "country-database".into(), value: path.display().to_string() };
-    admin(context).await.set_setting(request).await.unwrap();
     wait_for_problem(context, "No such file", true).await;
-    assert_eq!(statuses(&lower).await, [503, 200]);
+    let unset = SetSettingRequest { name: "country-database".into(), value: String::new() };
+    assert!(admin(context).await.set_setting(unset).await.unwrap_err().message().contains("clear them first"));
+    assert_eq!(statuses(&lower).await, [503, 503]);
 
     std::fs::write(&path, database("DE", "FR")).unwrap();
     wait_for_problem(context, "country database", false).await;

@@ -3,7 +3,7 @@
 use autoradio_placement::{
     ClusterView,
     failover::isolation,
-    mounts::visibility::is_hidden,
+    mounts::visibility::is_listed,
     nodes::eligibility::{IneligibleReason, eligibility},
 };
 use axum::{
@@ -30,14 +30,14 @@ fn unhealthy(pages: &StatusPages, view: &ClusterView) -> Option<String> {
     if pages.stop.is_cancelled() {
         return Some("the node is stopping".to_owned());
     }
-    if let Some(fatal) = pages.raft.as_ref().and_then(|raft| raft.status().fatal) {
-        return Some(format!("Raft has stopped: {fatal}"));
+    if pages.raft.as_ref().is_some_and(|raft| raft.status().fatal.is_some()) {
+        return Some("Raft has stopped; the node's log has the cause".to_owned());
     }
     if !pages.life.ready() {
         return Some("the node is starting".to_owned());
     }
     if let Some(own) = view.loads.get(&view.me).filter(|_| isolation::fails_health_check(view)) {
-        let shown: Vec<_> = own.load.starved.iter().filter(|name| !is_hidden(&view.catalog, name)).cloned().collect();
+        let shown: Vec<_> = own.load.starved.iter().filter(|name| is_listed(&view.catalog, name)).cloned().collect();
         let reason =
             if shown.is_empty() { "it has no majority, and no audio".into() } else { isolation::reason(&shown) };
         return Some(format!("this node gets no new listeners: {reason}"));

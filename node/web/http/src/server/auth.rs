@@ -30,6 +30,7 @@ pub(crate) fn rejection(error: IngestError) -> RefusalReason {
         IngestError::OutsideSlot(slot) => RefusalReason::OutsideSlot(slot.to_string()),
         IngestError::MountInUse => RefusalReason::MountInUse,
         IngestError::PasswordChecksBusy(_)
+        | IngestError::Throttled(_)
         | IngestError::Evicted
         | IngestError::Drained
         | IngestError::SenderNeedsMajority

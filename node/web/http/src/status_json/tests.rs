@@ -56,7 +56,7 @@ fn hidden_mount_is_named_nowhere() {
     let origin = Arc::make_mut(&mut it.view.catalog.origins.get_mut(&name("/a.mp3")).unwrap().origin);
     (origin.priority, origin.source, origin.user_agent) = (FALLBACK_PRIORITY, "/studio".into(), "/studio".into());
     let page = status_json(&it.view);
-    assert!(!page.contains("studio") && page.contains("/a.mp3 is silent"), "{page}");
+    assert!(!page.contains("studio") && !page.contains("is silent"), "{page}");
     it.mount("/studio").hidden = false;
     assert_eq!(status(&it.view).mounts[0].playing.name.as_deref(), Some("/studio"));
 }

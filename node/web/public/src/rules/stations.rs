@@ -6,11 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_icy::head::RequestHead;
 use autoradio_machine::{Catalog, MountName};
-use autoradio_placement::{
-    label::compare_names,
-    mounts::visibility::{is_hidden, is_protected},
-    seeded_hash,
-};
+use autoradio_placement::{label::compare_names, mounts::visibility, seeded_hash};
 
 /// The smallest id that is derived from a name. Smaller ids are left to the mount setting `sid`.
 const DERIVED_ID_MIN: u32 = 1_000_000;
@@ -21,7 +17,7 @@ const MAIN_ID: u32 = 1;
 
 /// Whether the mount appears on the public page and in the now-playing API.
 pub(crate) fn is_listed(catalog: &Catalog, name: &MountName) -> bool {
-    catalog.mounts.contains_key(name) && !is_hidden(catalog, name) && !is_protected(catalog, name)
+    catalog.mounts.contains_key(name) && visibility::is_listed(catalog, name)
 }
 
 /// The revision at which the mount was created.

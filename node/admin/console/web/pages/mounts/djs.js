@@ -103,7 +103,7 @@ async function remove(mount, name) {
 }
 
 /** @param {Api.Dj} dj */
-function times({ slots, shows, from_ms, until_ms }) {
+function times({ slots, shows, from_ms, until_ms, settings }) {
   const period = [from_ms && `from ${formatDateTime(from_ms)}`, until_ms && `until ${formatDateTime(until_ms)}`]
     .filter(Boolean)
     .join(" ");
@@ -111,7 +111,8 @@ function times({ slots, shows, from_ms, until_ms }) {
     h(
       "div",
       {},
-      [shows.length > 0 && `During ${shows.join(", ")}`, slots.join(", ")].filter(Boolean).join("; ") || "Any time",
+      [shows.length > 0 && `During ${shows.join(", ")}`, slots.join(", ")].filter(Boolean).join("; ") ||
+        (settings?.any_time ? "Any time" : "No time"),
     ),
     period && h("div", { class: "muted small" }, period),
   ];

@@ -33,23 +33,29 @@ function prefixChoices(mounts) {
   return [...[...folders].map(folder => [folder, `All mounts in ${folder}`]), ...mounts.map(mountChoice)];
 }
 
-/** The fields `role` and `prefix`. Only operators have a prefix. */
-export function roleFields() {
+/**
+ * The fields `role` and `prefix`. Only operators have a prefix.
+ * @param {string} [chosenRole]
+ * @param {string} [chosenPrefix]
+ * @param {HTMLElement} [more] A further field for operators.
+ */
+export function roleFields(chosenRole = "viewer", chosenPrefix = "/", more = undefined) {
   const role = select(
     "role",
     [...ROLES].map(([name, { label }]) => [name, label]),
-    "viewer",
+    ROLES.has(chosenRole) ? chosenRole : "viewer",
   );
   const roleHint = h("span");
-  const prefix = input("prefix", { value: "/", required: true, spellcheck: "false" });
+  const prefix = input("prefix", { value: chosenPrefix, required: true, spellcheck: "false" });
   const prefixField = field("Start of the path", prefix, {
-    hint: "The operator manages the mounts whose path starts with this, such as /dj/, also future ones.",
+    hint: "The operator manages the mounts whose path starts with this, such as /dj/, also future ones. The path of a mount gives only that mount and its transcoded copies.",
   });
   const scope = select("", [
     ["/", "All mounts"],
     ["", "Mounts whose path starts with…"],
   ]);
-  const operator = h("fieldset", { class: "form" }, field("Manages", scope), prefixField);
+  const operator = h("fieldset", { class: "form" }, field("Manages", scope), prefixField, more);
+  scope.value = chosenPrefix === "/" ? "/" : "";
   /** @param {Api.MountRow[]} mounts */
   const offer = mounts =>
     scope.options[0].after(...prefixChoices(mounts).map(([value, label]) => h("option", { value }, label)));

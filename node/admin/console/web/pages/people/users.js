@@ -3,8 +3,8 @@
 import { api, apiPath } from "../../lib/api.js";
 import { formDialog, showDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
-import { checkbox } from "../../lib/form.js";
-import { formatDate, plural } from "../../lib/format.js";
+import { checkbox, field, input } from "../../lib/form.js";
+import { formatDate } from "../../lib/format.js";
 import { session } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
@@ -56,17 +56,58 @@ async function addUser(refresh) {
 }
 
 /**
+ * @param {User} user
+ * @param {Refresh} refresh
+ */
+async function editUser({ name, roles, prefixes }, refresh) {
+  const [first, ...others] = prefixes;
+  /** @param {Record<string, string>} values */
+  const onSubmit = ({ role = "", prefix, more = "" }) => {
+    const all = prefix ? [prefix, ...more.split(/[\s,]+/).filter(Boolean)] : [];
+    return api.patch(apiPath("users", name), { role, prefixes: all });
+  };
+  const more = field("Further mounts", input("more", { value: others.join(" "), spellcheck: "false" }), {
+    hint: "Their paths, or the starts of their paths, with spaces between them.",
+  });
+  const options = { title: `Change the role of ${name}`, submit: "Save role", onSubmit };
+  const note = h("p", { class: "muted" }, "The API tokens and signed links that the new role could not make will end.");
+  if (await formDialog(options, roleFields(roles[0], first, more), note)) await refresh();
+}
+
+/** @param {Api.GrantInfo} grant */
+const endsWithUser = ({ kind }) => kind === "api-token" || kind === "links";
+
+/** @param {Api.GrantInfo[]} grants */
+function revocationField(grants) {
+  const ended = grants.filter(endsWithUser);
+  const names = ended.map(({ kind, label, name, mount }) => (kind === "links" ? `links to ${mount}` : label || name));
+  const label = "Revoke the API tokens and signed links that they made";
+  return ended.length > 0 && checkbox("revoke_tokens", label, { checked: true, hint: names.join(", ") });
+}
+
+/**
+ * @param {Api.GrantInfo[]} grants
+ * @param {Record<string, unknown>} values
+ */
+const revocation = (grants, values) => ({
+  query: { revoke_tokens: "revoke_tokens" in values || !grants.some(endsWithUser) },
+});
+
+/**
  * @param {string} name
  * @param {Refresh} refresh
  */
 async function resetPassword(name, refresh) {
   const text =
     "Their password and any invitation will stop working at once, and their sessions will end. You get a generated password.";
-  const onSubmit = () => api.post(apiPath("users", name, "password"));
+  const { items } = await api.get(apiPath("users", name, "grants"));
+  /** @param {Record<string, unknown>} values */
+  const onSubmit = values => api.post(apiPath("users", name, "password"), undefined, revocation(items, values));
   /** @type {Api.UserWithPassword | undefined} */
   const reset = await formDialog(
     { title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit },
     h("p", {}, text),
+    revocationField(items),
   );
   if (reset) await Promise.all([showPassword("Password reset", reset), refresh()]);
 }
@@ -87,21 +128,16 @@ async function deleteUser(name, refresh) {
     ? "This is your own account, so you will be logged out. To get back in, you will need an invitation from another owner, or a shell on a server."
     : "They will be logged out everywhere. Their unused invitations and join tokens will end.";
   const { items } = await api.get(apiPath("users", name, "grants"));
-  const tokens = items.filter(grant => grant.kind === "api-token");
-  const passwords = items.filter(grant => grant.kind !== "api-token");
+  const passwords = items.filter(grant => !endsWithUser(grant));
   const isDeleted = await formDialog(
     {
       title: `Delete ${name}?`,
       submit: "Delete user",
       danger: true,
-      onSubmit: values => api.delete(apiPath("users", name), { query: { revoke_tokens: "revoke_tokens" in values } }),
+      onSubmit: values => api.delete(apiPath("users", name), revocation(items, values)),
     },
     h("p", {}, text),
-    tokens.length > 0 &&
-      checkbox("revoke_tokens", `Revoke the ${plural(tokens.length, "API token")} that they made`, {
-        checked: true,
-        hint: tokens.map(token => token.label || token.name).join(", "),
-      }),
+    revocationField(items),
     passwords.length > 0 && [
       h("p", {}, "They may know the passwords of these, which keep working until you reset or delete them:"),
       h(
@@ -122,8 +158,8 @@ async function deleteUser(name, refresh) {
  */
 async function setAuth(enabled, refresh) {
   const text = enabled
-    ? "Programs that manage the station over the network will need a user name and password. The console, encoders and listeners are not affected."
-    : "Anyone who can connect to the port for these programs will have full control of the station.";
+    ? "The servers' administrators and trusted networks will need a user name and password on that port too. The console, encoders and listeners are not affected."
+    : "The servers' administrators and trusted networks will have full control of the station without a login.";
   const submit = enabled ? "Require a login" : "Allow access without a login";
   const options = {
     title: `${submit} for other programs?`,
@@ -159,10 +195,15 @@ function usersTable(refresh) {
     {
       label: "Actions",
       actions: true,
-      cell: ({ name, password }) =>
+      cell: ({ name, password, ...user }) =>
         h(
           "div",
           { class: "row" },
+          button("Edit", () => editUser({ name, password, ...user }, refresh), {
+            small: true,
+            icon: "edit",
+            ariaLabel: `Change the role of ${name}`,
+          }),
           password &&
             (isMe(name)
               ? button("Change password", changePassword, { small: true, icon: "key" })
@@ -216,13 +257,13 @@ export async function usersTab({ signal, every }) {
     users.update(rows.map(user => ({ ...user, invitation: invited.get(user.name) })));
     patch(
       auth,
-      enabled ? badge("Login required", "ok") : badge("No login required", "warn"),
+      enabled ? badge("Login required", "ok") : badge("Login required, with exceptions", "ok"),
       h(
         "span",
         {},
         enabled
           ? "The roles above also apply to these programs."
-          : "Anyone who can connect to that port has full control.",
+          : "The servers' administrators and trusted networks need none.",
       ),
       button(enabled ? "Turn off" : "Require a login", () => setAuth(!enabled, refresh), { small: true }),
     );
@@ -246,7 +287,7 @@ export async function usersTab({ signal, every }) {
       {
         title: "Access for other programs",
         description:
-          "Tools such as etcdctl can manage the station without the console, on port 2379. Most stations use none, and can require a login. The console always requires one.",
+          "Tools such as etcdctl can manage the station without the console, on port 2379. Most stations use none.",
       },
       auth,
     ),

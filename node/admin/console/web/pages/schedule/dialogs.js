@@ -41,7 +41,7 @@ function djFields(djs, selected) {
   );
   const showFields = () => {
     nameField.hidden = name.disabled = choice.value !== "";
-    firstSlot.hidden = !djs.some(dj => dj.name === choice.value && dj.slots.length + dj.shows.length === 0);
+    firstSlot.hidden = !djs.some(dj => dj.name === choice.value && dj.settings?.any_time);
   };
   choice.addEventListener("change", showFields);
   showFields();
@@ -105,10 +105,7 @@ export async function editSlot(dj, text) {
     });
     return remove ? "Removed the time." : "Saved the time.";
   }
-  const hint =
-    isLast &&
-    dj.shows.length === 0 &&
-    `This is the only time of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
+  const hint = isLast && dj.shows.length === 0 && `This is the only time of ${dj.name}. Without it, they cannot send.`;
   const times = h(
     "fieldset",
     { class: "form" },

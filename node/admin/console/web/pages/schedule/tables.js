@@ -96,8 +96,9 @@ function dates({ from_ms: fromMs, until_ms: untilMs }) {
 }
 
 /** @param {Api.Dj} dj */
-function slotList({ slots, shows }) {
-  if (slots.length + shows.length === 0) return h("span", { class: "muted" }, "At any time");
+function slotList({ slots, shows, settings }) {
+  if (slots.length + shows.length === 0)
+    return h("span", { class: "muted" }, settings?.any_time ? "At any time" : "At no time");
   return [
     shows.length > 0 && h("div", {}, `During ${shows.join(", ")}`),
     h(

@@ -3,9 +3,11 @@
 use autoradio_cluster::password;
 use autoradio_machine::{Dj, Mount, MountName, UniqueId, show::Show};
 use autoradio_placement::ClusterView;
-use autoradio_proto::admin::{DjSettings, MountChange, SettingChange, ShowSettings, WantedDj, WantedMount};
+use autoradio_proto::admin::{
+    DjSettings, MountChange, SettingChange, ShowSettings, WantedDj, WantedMount, WantedShows,
+};
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
-use autoradio_settings::{Resource, omitted};
+use autoradio_settings::{Resource, Settings, omitted, restrictions};
 use tonic::Status;
 
 use super::{
@@ -29,14 +31,22 @@ pub(super) struct Parts<'a> {
     pub(super) dry_run: bool,
 }
 
+/// The omitted settings, apart from the restrictions that `clear` does not name.
+fn to_reset<S: Settings>(settings: &S, clear: &[String]) -> Vec<String> {
+    let is_reset = |name: &String| clear.contains(name) || restrictions::<S>().all(|it| it != name);
+    omitted(settings).into_iter().filter(is_reset).collect()
+}
+
 impl Parts<'_> {
     pub(super) fn plan(&self, mount: &mut Mount, wanted: &WantedMount, report: &mut Report) -> Result<(), Status> {
+        let before = mount.clone();
         if let Some(djs) = &wanted.djs {
             self.plan_djs(mount, &djs.items, report)?;
         }
         if let Some((shows, clock)) = wanted.shows.as_ref().zip(self.clock) {
-            self.plan_shows(mount, &shows.items, clock, report)?;
+            self.plan_shows(mount, shows, clock, report)?;
         }
+        mount.settle_dj_times(&before);
         Ok(())
     }
 
@@ -46,7 +56,7 @@ impl Parts<'_> {
 
     fn plan_djs(&self, mount: &mut Mount, wanted: &[WantedDj], report: &mut Report) -> Result<(), Status> {
         check_unique(wanted.iter().map(|dj| self.subject("dj", &dj.name)), str::to_owned)?;
-        for WantedDj { name, settings, password_hash } in wanted {
+        for WantedDj { name, settings, password_hash, clear } in wanted {
             let (subject, settings) = (self.subject("dj", name), settings.clone().unwrap_or_default());
             check_username(name).map_err(|reason| subject.rejected(reason))?;
             if *name == mount.username {
@@ -62,8 +72,13 @@ impl Parts<'_> {
                 None => password::generate()
                     .map(|(password, password_hash)| (password, Dj { password_hash, ..Dj::default() }))?,
             };
-            let dj = djs::changed(base, &settings, &omitted(&settings)).map_err(|reason| subject.rejected(reason))?;
-            if before.as_ref() == Some(&dj) {
+            let reset = to_reset(&settings, clear);
+            let dj = djs::changed(base, &settings, &reset).map_err(|reason| subject.rejected(reason))?;
+            // Only `false` is stored, and only for a DJ without times.
+            let has_times = !dj.slots.is_empty() || mount.shows.iter().any(|show| show.has_dj(name));
+            let stored = Dj { any_time: dj.any_time.filter(|any_time| !any_time && !has_times), ..dj.clone() };
+            if before.as_ref() == Some(&stored) {
+                mount.djs.insert(name.clone(), dj);
                 report.unchanged += 1;
                 continue;
             }
@@ -92,7 +107,7 @@ impl Parts<'_> {
     fn plan_shows(
         &self,
         mount: &mut Mount,
-        wanted: &[ShowSettings],
+        WantedShows { items: wanted, clear }: &WantedShows,
         clock: &Clock,
         report: &mut Report,
     ) -> Result<(), Status> {
@@ -112,7 +127,8 @@ impl Parts<'_> {
             let before = at.map_or_else(|| Show { id, ..Show::default() }, |at| mount.shows[at].clone());
             let settings = with_track_id(&self.view.catalog, self.name, settings.clone());
             let settings = settings.map_err(|reason| subject.rejected(reason))?;
-            let show = schedule::apply(mount, &before, &settings, &omitted(&settings), clock);
+            let clear = clear.iter().find(|it| it.show == settings.name()).map_or(&[][..], |it| &it.settings);
+            let show = schedule::apply(mount, &before, &settings, &to_reset(&settings, clear), clock);
             let show = show.map_err(|reason| subject.rejected(reason))?;
             // Replies state the defaults in force, so a file may set them without changing anything.
             if at.is_some() && (show.read(), show.relay()) == (before.read(), before.relay()) {

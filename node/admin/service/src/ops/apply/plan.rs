@@ -10,11 +10,11 @@ use autoradio_placement::{
     routing::{extra_ports, relay_address},
 };
 use autoradio_proto::{
-    admin::{ApplyMountsRequest, MountChange, WantedMount},
+    admin::{ApplyMountsRequest, MountChange, MountSettings, SettingChange, WantedMount},
     failure,
 };
 use autoradio_schedule::Clock;
-use autoradio_settings::redacted_urls;
+use autoradio_settings::{redacted_urls, restrictions};
 use autoradio_text::{InvalidValue, Message};
 use tonic::Status;
 
@@ -33,7 +33,7 @@ pub(super) struct Step {
     pub(super) name: MountName,
     /// The new configuration, or `None` to delete the mount.
     pub(super) mount: Option<Mount>,
-    /// The password of a new mount, or an empty string to generate one. `None` for an existing mount.
+    /// The password of a new mount, or an empty string to generate one. `None` keeps the password.
     pub(super) password: Option<String>,
     /// The change to the mount itself comes first, if there is one.
     pub(super) changes: Vec<MountChange>,
@@ -76,15 +76,30 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
             unchanged += 1;
             continue;
         }
+        if present.is_none() && view.catalog.library.playlists.values().any(|it| it.mount.as_ref() == Some(&name)) {
+            let reason = "the playlists of a deleted mount of this name are still here, and a new mount would not get \
+                them. Restore that mount from the bin, or create the new one by itself first";
+            return Err(invalid_mount(&name, reason));
+        }
         let mut mount = plan_mount(view, &name, wanted, &request.known_settings, &mut report)?;
         let parts = Parts { view, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
         parts.plan(&mut mount, wanted, &mut report)?;
         unchanged += report.unchanged;
         warnings.append(&mut report.warnings);
+        let has_new_password = present.is_some() && wanted.follows_password;
+        if has_new_password {
+            let settings = vec![SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() }];
+            report.changes.push(MountChange {
+                name: name.to_string(),
+                action: "change".into(),
+                settings,
+                ..MountChange::default()
+            });
+        }
         if !report.changes.is_empty() {
             mount.check_settings().map_err(|reason| invalid_mount(&name, reason))?;
             after.catalog.mounts.insert(name.clone(), Arc::new(mount.clone()));
-            let password = present.is_none().then(|| wanted.password.clone());
+            let password = (present.is_none() || has_new_password).then(|| wanted.password.clone());
             mounts.push(Step { name, mount: Some(mount), password, changes: report.changes });
         }
     }
@@ -143,11 +158,6 @@ fn plan_mount(
         return Ok(old);
     }
     let mut new = with_wanted_settings(old.clone(), wanted, known).map_err(|reason| invalid_mount(name, reason))?;
-    // `radioctl listener add` turns on `require_account`. If the file omits this setting, keep the stored value, so
-    // that applying the file does not open the mount to everybody.
-    if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
-        new.require_account = old.require_account;
-    }
     // Conversion is turned on only when a mount gets playlists, and a file that omits it does not change it later.
     if wanted.settings.as_ref().is_none_or(|settings| settings.convert_sources.is_none())
         && !old.playlist.is_empty()
@@ -156,6 +166,9 @@ fn plan_mount(
         new.convert_sources = old.convert_sources;
     }
     extra_ports::check_source_port(view, name, &new).map_err(|reason| invalid_mount(name, reason))?;
+    if (&new.allow_countries, &new.deny_countries) != (&old.allow_countries, &old.deny_countries) {
+        view.catalog.check_country_rules(&new).map_err(|reason| invalid_mount(name, reason))?;
+    }
     if new == old {
         report.unchanged += 1;
     } else {
@@ -177,11 +190,13 @@ fn check_all(view: &ClusterView, after: &ClusterView) -> Result<(), Status> {
     Ok(())
 }
 
-/// Resets the settings named in `known`, then applies the settings in `wanted`. Passwords, DJs and shows are kept.
+/// Resets the settings named in `known`, then applies the settings in `wanted`. Restrictions, passwords, DJs and shows
+/// are kept.
 fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, InvalidValue> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
     redacted_urls::restore(&mount, &mut wanted_settings)?;
-    known.iter().try_for_each(|setting| settings::clear(&mut mount, setting))?;
+    let reset = known.iter().filter(|name| restrictions::<MountSettings>().all(|it| it != *name));
+    reset.chain(&wanted.clear).try_for_each(|setting| settings::clear(&mut mount, setting))?;
     mount.transcode = None;
     mount.username = if wanted.username.is_empty() { settings::DEFAULT_USERNAME } else { &wanted.username }.into();
     settings::check_username(&mount.username)?;

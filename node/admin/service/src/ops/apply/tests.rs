@@ -30,7 +30,7 @@ fn station() -> ApplyMountsRequest {
                 ..WantedDj::default()
             }],
         }),
-        shows: Some(WantedShows { items: from_value(shows).unwrap() }),
+        shows: Some(WantedShows { items: from_value(shows).unwrap(), clear: Vec::new() }),
         ..WantedMount::default()
     };
     let night = WantedPlaylist { name: "night".into(), mount: "/live.mp3".into(), ..WantedPlaylist::default() };
@@ -103,11 +103,30 @@ fn prune_deletes_only_from_lists_that_the_request_has() {
 }
 
 #[test]
+fn omitted_restriction_stays_until_it_is_cleared() {
+    let (mut view, mut request) = (ClusterView::default(), station());
+    let restricted = json!({"playlist": ["night"], "private": true, "hidden": true, "record_s": 86_400});
+    request.mounts[0].settings = from_value(restricted).unwrap();
+    request.mounts[0].djs.as_mut().unwrap().items[0].settings =
+        from_value(json!({"priority": 5, "until_ms": 1})).unwrap();
+    apply(&mut view, &request).unwrap();
+    let before = view.catalog.mounts.clone();
+    let known_settings = ["private", "hidden", "record"].map(String::from).to_vec();
+    let mut request = ApplyMountsRequest { known_settings, ..station() };
+    request.mounts[0].shows.as_mut().unwrap().items[1].runs = None;
+    assert_eq!(apply(&mut view, &request).unwrap(), [""; 0]);
+    assert_eq!(view.catalog.mounts, before);
+    request.mounts[0].clear = request.known_settings.clone();
+    assert_eq!(apply(&mut view, &request).unwrap(), ["change"]);
+    assert!(view.catalog.mounts.values().all(|mount| !mount.private));
+}
+
+#[test]
 fn omitted_setting_is_reset() {
     let (mut view, mut request) = (ClusterView::default(), station());
     apply(&mut view, &request).unwrap();
     request.mounts[0].djs.as_mut().unwrap().items[0].settings = None;
-    request.mounts[0].shows.as_mut().unwrap().items[1].runs = None;
+    request.mounts[0].shows.as_mut().unwrap().items[1].playlist = None;
     request.alerts.as_mut().unwrap().items[1].settings.as_mut().unwrap().conditions.clear();
     let expected = ["change dj anna", "change show Jazz", "change alert ntfy to https://ntfy.example"];
     assert_eq!(apply(&mut view, &request).unwrap(), expected);
@@ -235,7 +254,7 @@ fn changes_have_the_warnings_of_the_single_commands() {
         Some(PlaylistContent { folders: vec!["Jaz".into()], ..PlaylistContent::default() });
     let warnings = plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 })).unwrap().warnings;
     let expected = [
-        "/live.mp3: show \"Jazz\": anna has no show or time any more, and may now send at any time",
+        "/live.mp3: show \"Jazz\": anna has no show or time any more, and cannot send",
         "playlist \"night\": the folder Jaz has no tracks for this playlist yet",
     ];
     assert_eq!(warnings, expected);

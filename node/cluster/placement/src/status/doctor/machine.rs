@@ -36,10 +36,11 @@ pub(super) fn check(view: &ClusterView, nodes: &BTreeMap<NodeId, DiagnosticsResu
         findings.extend((offsets.len() > 1).then(|| clock(offset_ms.saturating_sub(median_ms), error_ms)));
         let now_s = request_times_ms.1.cast_signed().saturating_add(median_ms) / 1_000;
         findings.extend(found.certificates.iter().map(|it| certificate(it, now_s)));
-        if view.catalog.members.get(&id).is_some_and(|it| it.peer_urls.iter().any(|url| url.starts_with("http://"))) {
-            findings.push(Finding::note("certificates", "no TLS between nodes", "radioctl cluster secure"));
-        }
         all.extend(findings.into_iter().map(|finding| (node_label(view, id), finding)));
+    }
+    for member in view.catalog.members.values().filter(|it| !it.uses_tls()) {
+        let fix = "Start and upgrade these nodes, or remove them. Until then, the others accept plaintext from their addresses.";
+        all.push((node_label(view, member.id), Finding::problem("certificates", "no TLS between nodes", fix)));
     }
     all.sort_by(|(a, one), (b, other)| {
         (one.topic, &one.text).cmp(&(other.topic, &other.text)).then_with(|| compare_names(a, b))

@@ -97,10 +97,10 @@ fn served_ports_are_probed_in_shared_address_families() {
 }
 
 #[test]
-fn neither_an_open_client_port_nor_a_mount_fails_the_checks() {
+fn neither_disabled_auth_nor_a_mount_fails_the_checks() {
     let (open, closed) = (check_authentication(false), check_authentication(true));
-    assert!(open.text.contains("every local account") && open.fix.contains("radioctl auth enable"), "{open:?}");
-    assert_eq!((open.severity, closed.severity), (Severity::Note, Severity::Ok));
+    assert!(open.text.contains("trusted networks"), "{open:?}");
+    assert_eq!((open.severity, closed.severity), (Severity::Ok, Severity::Ok));
     let mut cluster = Example::nodes(1);
     cluster.load(1).mount_warnings = vec![(crate::example::name("/a"), "/a is silent".into())];
     let findings = diagnose(&cluster.view, &BTreeMap::new(), None);

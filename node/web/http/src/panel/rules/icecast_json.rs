@@ -1,8 +1,12 @@
 //! Renders `/status-json.xsl`: the public part of Icecast's statistics, with totals for the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_placement::{ClusterView, mounts::visibility::is_hidden, replication::log_holders::LogHolders};
+use autoradio_placement::{
+    ClusterView,
+    mounts::visibility::{is_hidden, is_protected},
+    replication::log_holders::LogHolders,
+};
 use serde_json::{Map, Value};
 
 use super::{
@@ -24,6 +28,8 @@ pub struct IcecastStatus {
     server: String,
     /// The JSON object of each mount that has a source and is not hidden.
     sources: BTreeMap<String, String>,
+    /// The mounts among these that only a request for that mount shows, for their player. They have no title.
+    protected: BTreeSet<String>,
 }
 
 impl IcecastStatus {
@@ -31,9 +37,10 @@ impl IcecastStatus {
     #[must_use]
     pub fn of(view: &ClusterView) -> Self {
         let (logs, server) = (LogHolders::of(view), Server::of(view, "http", HOST));
-        let names = view.catalog.origins.keys().filter(|name| !is_hidden(&view.catalog, name));
+        let names = || view.catalog.origins.keys().filter(|name| !is_hidden(&view.catalog, name));
+        let protected = names().filter(|name| is_protected(&view.catalog, name)).map(ToString::to_string).collect();
         // The page does not show connection times, so it needs no clock.
-        let stations = names.filter_map(|name| Station::of(view, &logs, name, 0));
+        let stations = names().filter_map(|name| Station::of(view, &logs, name, 0));
         let source = |station: Station<'_>| {
             let name = station.name.to_string();
             let mut fields = public_source_fields(&server, &station.into_public(&view.catalog));
@@ -44,7 +51,7 @@ impl IcecastStatus {
         };
         let mut open_object = object(server.fields());
         open_object.pop();
-        Self { server: open_object, sources: stations.map(source).collect() }
+        Self { server: open_object, sources: stations.map(source).collect(), protected }
     }
 
     /// Renders the page for a request to `host`, which may include a port. The caller must have validated `host`,
@@ -54,7 +61,9 @@ impl IcecastStatus {
     pub fn page(&self, scheme: &str, host: &str, mount: Option<&str>) -> String {
         let selected: Vec<&str> = match mount {
             Some(mount) => self.sources.get(mount).map(String::as_str).into_iter().collect(),
-            None => self.sources.values().map(String::as_str).collect(),
+            None => {
+                self.sources.iter().filter(|(name, _)| !self.protected.contains(*name)).map(|(_, it)| &**it).collect()
+            }
         };
         let source = match selected[..] {
             [] => String::new(),
