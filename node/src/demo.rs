@@ -1,11 +1,11 @@
 //! The nodes of `autoradio-node demo`: each in a runtime of its own, so that it can be killed like a process.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use anyhow::Context;
+use anyhow::{Context as _, anyhow};
 use autoradio_admin::create_join_token;
 use autoradio_cluster::caller::Requester;
 use autoradio_demo::{
@@ -14,7 +14,7 @@ use autoradio_demo::{
 };
 use autoradio_machine::{MountName, Settings};
 use autoradio_placement::{ClusterView, failover::fallback};
-use autoradio_runtime::open_files::ConnectionLimits;
+use autoradio_runtime::{open_files::ConnectionLimits, watched::WatchExt};
 use tokio::{
     runtime::Runtime,
     time::{sleep, timeout},
@@ -22,7 +22,8 @@ use tokio::{
 
 use crate::{
     config::{ClusterState, Config, ProgramMode, StorageConfig},
-    daemon::{Node, Start},
+    context::Context,
+    daemon::{Daemon, Start},
 };
 
 /// Timeout for starting a node, including the wait for a killed node's files to be released.
@@ -33,13 +34,15 @@ const START_EVERY: Duration = Duration::from_millis(250);
 /// A demo node, running or killed.
 pub(crate) struct InProcessNode {
     config: Config,
+    socket: PathBuf,
     has_started: bool,
     running: Option<RunningNode>,
 }
 
 struct RunningNode {
     runtime: Runtime,
-    node: Node,
+    daemon: Daemon,
+    context: Context,
 }
 
 /// Kills the node. Simply dropping its runtime would block, which is not allowed inside an async task.
@@ -49,9 +52,16 @@ impl Drop for InProcessNode {
     }
 }
 
+async fn start_daemon(config: Config, start: Start) -> anyhow::Result<(Daemon, Context)> {
+    let daemon = Daemon::open(config).await?;
+    daemon.start(start).await?;
+    let context = daemon.watch_context().value().map_err(|_| anyhow!("the node has stopped"))?;
+    Ok((daemon, context))
+}
+
 impl InProcessNode {
     async fn invite(&self) -> anyhow::Result<Start> {
-        let raft = &self.running.as_ref().context("the first node is not running")?.node.context().raft;
+        let raft = &self.running.as_ref().context("the first node is not running")?.context.raft;
         let ttl_ms = u64::try_from(START_TIMEOUT.as_millis())? * 2;
         let token = create_join_token(raft, &Requester::trusted("demo", ""), ttl_ms, false).await?.0;
         Ok(Start::JoinByToken(self.config.peer_urls[0].clone(), token))
@@ -61,6 +71,7 @@ impl InProcessNode {
 impl DemoNode for InProcessNode {
     fn new(index: usize, dir: &Path) -> Self {
         let (client, peer) = (address(index, 1), address(index, 2));
+        let socket = dir.join(format!("node{}.sock", index + 1));
         let config = Config {
             name: format!("node{}", index + 1),
             data_dir: dir.join(format!("node{}", index + 1)),
@@ -83,7 +94,7 @@ impl DemoNode for InProcessNode {
             transcoder: autoradio_sources::TranscoderChoice::Auto,
             icecast_proxy: true,
             icecast_listen: address(index, 3),
-            admin_socket: None,
+            admin_socket: Some(socket.clone()),
             public_ips: vec![[127, 0, 0, 1].into()],
             max_clients: 1_000,
             trusted_proxies: vec![],
@@ -99,11 +110,15 @@ impl DemoNode for InProcessNode {
             reporting: Default::default(),
             client_tls: Default::default(),
         };
-        Self { config, has_started: false, running: None }
+        Self { config, socket, has_started: false, running: None }
     }
 
     fn name(&self) -> &str {
         &self.config.name
+    }
+
+    fn admin_socket(&self) -> &Path {
+        &self.socket
     }
 
     fn is_running(&self) -> bool {
@@ -111,23 +126,23 @@ impl DemoNode for InProcessNode {
     }
 
     fn is_leader(&self) -> bool {
-        let view = self.running.as_ref().map(|running| running.node.context().view.now());
+        let view = self.running.as_ref().map(|running| running.context.view.now());
         view.is_some_and(|view| view.leader == Some(view.me))
     }
 
     fn origin(&self, mount: &MountName) -> Option<String> {
-        let view = self.running.as_ref()?.node.context().view.now();
+        let view = self.running.as_ref()?.context.view.now();
         let claim = view.catalog.origins.get(mount)?;
         Some(view.catalog.members.get(&claim.origin.node)?.name.clone())
     }
 
     fn title(&self, mount: &MountName) -> Option<String> {
-        let live = self.running.as_ref()?.node.context().http.logs.get(mount)?;
+        let live = self.running.as_ref()?.context.http.logs.get(mount)?;
         Some(live.with_log(|log| log.title())?.text().to_owned())
     }
 
     fn playout_order(&self, mount: &MountName) -> Vec<String> {
-        let Some(view) = self.running.as_ref().map(|running| running.node.context().view.now()) else { return vec![] };
+        let Some(view) = self.running.as_ref().map(|running| running.context.view.now()) else { return vec![] };
         let mut members: Vec<_> = view.catalog.members.iter().collect();
         // In an empty view all nodes are equally healthy, including one that has just joined.
         members.sort_by_key(|(id, _)| fallback::rank(&ClusterView::default(), mount, **id));
@@ -155,10 +170,10 @@ impl DemoNode for InProcessNode {
                 .enable_all()
                 .build()
                 .map_err(DemoError::Runtime)?;
-            let starting = runtime.spawn(Node::start_as(self.config.clone(), start.clone()));
+            let starting = runtime.spawn(start_daemon(self.config.clone(), start.clone()));
             let reason = match timeout(START_TIMEOUT, starting).await {
-                Ok(Ok(Ok(node))) => {
-                    self.running = Some(RunningNode { runtime, node });
+                Ok(Ok(Ok((daemon, context)))) => {
+                    self.running = Some(RunningNode { runtime, daemon, context });
                     self.has_started = true;
                     return Ok(());
                 }
@@ -175,15 +190,15 @@ impl DemoNode for InProcessNode {
     }
 
     fn kill(&mut self) {
-        if let Some(RunningNode { runtime, node }) = self.running.take() {
+        if let Some(RunningNode { runtime, daemon, .. }) = self.running.take() {
             runtime.shutdown_background();
-            drop(node);
+            drop(daemon);
         }
     }
 
     async fn stop(&mut self) {
-        if let Some(RunningNode { runtime, node }) = self.running.take() {
-            if let Err(error) = runtime.spawn(node.stop()).await {
+        if let Some(RunningNode { runtime, daemon, .. }) = self.running.take() {
+            if let Err(error) = runtime.spawn(daemon.stop()).await {
                 tracing::warn!(%error, "a node of the demo did not stop cleanly");
             }
             runtime.shutdown_background();

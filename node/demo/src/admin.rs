@@ -1,6 +1,9 @@
-//! The demo's calls to the administration API of the node with a given index.
+//! The demo's calls to the administration API at a node's admin socket.
 
-use std::time::{Duration, Instant};
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use autoradio_proto::admin::{
     CreateConsoleLinkRequest, CreateMountRequest, SetDrainedRequest, admin_client::AdminClient,
@@ -13,15 +16,15 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use crate::{DemoError, node::address};
+use crate::DemoError;
 
 /// How long a new cluster may take to support logins.
 const LOGINS_TIMEOUT: Duration = Duration::from_secs(20);
 const LOGINS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Creates a mount through a node, as radioctl does. Returns the source's user name and password.
-pub(crate) async fn create_mount(index: usize, name: &MountName) -> Result<(String, String), DemoError> {
-    let mut admin = AdminClient::new(channel(index).await?);
+pub(crate) async fn create_mount(socket: &Path, name: &MountName) -> Result<(String, String), DemoError> {
+    let mut admin = AdminClient::new(channel(socket).await?);
     let request = CreateMountRequest { name: name.to_string(), ..CreateMountRequest::default() };
     let reply = admin.create_mount(request).await.map_err(DemoError::refused)?.into_inner();
     let mount = reply.mount.ok_or_else(|| DemoError::Admin("the response has no mount".into()))?;
@@ -29,15 +32,15 @@ pub(crate) async fn create_mount(index: usize, name: &MountName) -> Result<(Stri
 }
 
 /// Drains a node, or puts it back into service.
-pub(crate) async fn set_drained(index: usize, node: &str, drained: bool) -> Result<(), DemoError> {
+pub(crate) async fn set_drained(socket: &Path, node: &str, drained: bool) -> Result<(), DemoError> {
     let request = SetDrainedRequest { node: node.to_owned(), drained };
-    AdminClient::new(channel(index).await?).set_drained(request).await.map_err(DemoError::refused)?;
+    AdminClient::new(channel(socket).await?).set_drained(request).await.map_err(DemoError::refused)?;
     Ok(())
 }
 
 /// Creates a link that logs in to a node's console once. Waits until the new cluster supports logins.
-pub(crate) async fn console_link(index: usize) -> Result<String, DemoError> {
-    let (mut logins, began) = (LoginsClient::new(channel(index).await?), Instant::now());
+pub(crate) async fn console_link(socket: &Path) -> Result<String, DemoError> {
+    let (mut logins, began) = (LoginsClient::new(channel(socket).await?), Instant::now());
     loop {
         match logins.create_console_link(CreateConsoleLinkRequest {}).await {
             Err(status) if status.code() == Code::FailedPrecondition && began.elapsed() < LOGINS_TIMEOUT => {
@@ -48,8 +51,8 @@ pub(crate) async fn console_link(index: usize) -> Result<String, DemoError> {
     }
 }
 
-pub(crate) async fn channel(index: usize) -> Result<Channel, DemoError> {
-    let url = format!("http://{}", address(index, 1));
+pub(crate) async fn channel(socket: &Path) -> Result<Channel, DemoError> {
+    let url = format!("unix://{}", socket.display());
     let endpoint = Endpoint::from_shared(url).map_err(|e| DemoError::Admin(e.to_string()))?;
     let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));
     endpoint.connect().await.map_err(|e| DemoError::Admin(e.to_string()))

@@ -21,6 +21,9 @@ pub trait DemoNode {
     /// The node's name.
     fn name(&self) -> &str;
 
+    /// The path of the node's admin socket.
+    fn admin_socket(&self) -> &Path;
+
     /// Whether the node is running.
     fn is_running(&self) -> bool;
 

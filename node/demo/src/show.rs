@@ -94,8 +94,9 @@ impl<N: DemoNode> Demo<N> {
         for (mount, form) in MOUNTS {
             demo.put_on_air(mount_name(mount)?, AudioLoop::new(form)).await?;
         }
-        demo.console_link = admin::console_link(demo.listeners_node()).await?;
-        demo.tasks.spawn(demo.station.clone().run(demo.listeners_node(), demo.listener_addresses()));
+        let socket = demo.members[demo.listeners_node()].admin_socket().to_owned();
+        demo.console_link = admin::console_link(&socket).await?;
+        demo.tasks.spawn(demo.station.clone().run(socket, demo.listener_addresses()));
         Ok(demo)
     }
 
@@ -108,7 +109,7 @@ impl<N: DemoNode> Demo<N> {
     }
 
     async fn put_on_air(&mut self, name: MountName, sound: AudioLoop) -> Result<(), DemoError> {
-        let login = admin::create_mount(0, &name).await?;
+        let login = admin::create_mount(self.members[0].admin_socket(), &name).await?;
         let nodes = self.order.iter().copied().map(http_address).collect();
         let stats = ListenerStats::new(Tally::new(sound.clone()));
         let encoder = Encoder { sound, mount: name.to_string(), login, nodes, progress: Arc::new(Progress::default()) };
@@ -192,7 +193,7 @@ impl<N: DemoNode> Demo<N> {
     }
 
     async fn renew_console_link(&mut self) -> Result<(), DemoError> {
-        self.console_link = admin::console_link(self.node_for_change()?).await?;
+        self.console_link = admin::console_link(self.members[self.node_for_change()?].admin_socket()).await?;
         Ok(())
     }
 
@@ -256,7 +257,7 @@ impl<N: DemoNode> Demo<N> {
     async fn drain(&mut self) -> Result<(), DemoError> {
         let (node, drains) = (self.node_for_change()?, self.drained.is_none());
         let Some(index) = self.drained.or_else(|| self.main_origin()) else { return Ok(()) };
-        admin::set_drained(node, self.members[index].name(), drains).await?;
+        admin::set_drained(self.members[node].admin_socket(), self.members[index].name(), drains).await?;
         self.drained = drains.then_some(index);
         Ok(())
     }

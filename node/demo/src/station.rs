@@ -2,6 +2,7 @@
 
 use std::{
     net::SocketAddr,
+    path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -45,18 +46,18 @@ impl Station {
         Self { start: Arc::default(), listener: ListenerStats::new(Player::default()) }
     }
 
-    /// Puts the station on air through the node with this index, and then listens until the task is dropped.
-    pub(crate) async fn run(self, index: usize, listener_nodes: Vec<SocketAddr>) {
-        let result = timeout(START_TIMEOUT, put_on_air(index)).await.unwrap_or(Err(DemoError::StationTimeout));
+    /// Puts the station on air through the node with this admin socket, and then listens until the task is dropped.
+    pub(crate) async fn run(self, socket: PathBuf, listener_nodes: Vec<SocketAddr>) {
+        let result = timeout(START_TIMEOUT, put_on_air(&socket)).await.unwrap_or(Err(DemoError::StationTimeout));
         if self.start.get_or_init(|| result).is_ok() {
             listen(listener_nodes, MOUNT.into(), self.listener).await;
         }
     }
 }
 
-async fn put_on_air(index: usize) -> Result<(), DemoError> {
+async fn put_on_air(socket: &Path) -> Result<(), DemoError> {
     child::find(&ProgramMode::Auto, &["ffmpeg"]).ok_or(FfmpegError::NotInstalled)?;
-    let channel = admin::channel(index).await?;
+    let channel = admin::channel(socket).await?;
     let mut library = LibraryClient::new(channel.clone());
     let uploads: JoinSet<_> = SONGS.iter().map(|song| upload(library.clone(), song)).collect();
     uploads.join_all().await.into_iter().collect::<Result<(), _>>().map_err(DemoError::refused)?;
