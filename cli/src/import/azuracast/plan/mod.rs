@@ -104,7 +104,7 @@ pub(super) fn station<'a>(context: Context<'a>, station: &'a Station, notes: &'a
     let mut planner = Planner {
         context,
         station,
-        main: mounts::main_name(station, &recorded),
+        main: mounts::with_music(context, station, &recorded).unwrap_or_else(|| mounts::main_name(station, &recorded)),
         shift_minutes: context.zone.shift_minutes(&station.timezone),
         names: context.cluster.items.keys().chain(recorded.iter().map(|entry| &entry.id)).map(folded).collect(),
         plan: StationPlan::default(),

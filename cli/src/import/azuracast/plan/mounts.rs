@@ -67,6 +67,14 @@ pub(in super::super) fn main_name(station: &Station, recorded: &[Entry]) -> Stri
     path(station, main_mount(station, recorded).or(first).map_or(ADDED_MOUNT, |mount| &mount.name))
 }
 
+/// The earlier import's main mount, if it is gone from AzuraCast. It stays, because no other mount may play its music.
+pub(super) fn with_music(context: super::Context<'_>, station: &Station, recorded: &[Entry]) -> Option<String> {
+    let owner = context.owners.get(&station.media_location)?;
+    let id = Id::new(Kind::Mount, owner);
+    let is_imported = recorded.iter().any(|entry| entry.id == id) && context.cluster.items.contains_key(&id);
+    (is_imported && !mount_names(station).contains(owner)).then(|| owner.clone())
+}
+
 /// The names here of all the station's mounts.
 pub(in super::super) fn mount_names(station: &Station) -> Vec<String> {
     let added = needs_added_mount(station).then_some(ADDED_MOUNT);
@@ -76,24 +84,7 @@ pub(in super::super) fn mount_names(station: &Station) -> Vec<String> {
 impl Planner<'_> {
     pub(super) fn add_mounts(&mut self, programme: &Programme) {
         let station = self.station;
-        let added = needs_added_mount(station).then(|| Mount {
-            name: ADDED_MOUNT.into(),
-            enable_autodj: true,
-            format: "mp3".into(),
-            bitrate_kbit_per_s: Some(ADDED_MOUNT_KBIT_PER_S),
-            is_visible: true,
-            ..Mount::default()
-        });
-        if added.is_some() {
-            self.note(
-                "",
-                format!(
-                    "Playlists play only as MP3, AAC or Opus, so {} is added for them. The \
-                    other mounts are transcoded from it.",
-                    self.main
-                ),
-            );
-        }
+        let added = self.added_mount();
         for mount in added.iter().chain(&station.mounts) {
             let name = path(station, &mount.name);
             if name != old_path(station, &mount.name) {
@@ -107,6 +98,35 @@ impl Planner<'_> {
             let item = Item::new(self.key(Kind::Mount, &name), Id::new(Kind::Mount, name), fields_of(&settings));
             self.plan.items.push(Item { secret: station.frontend.text("source_pw"), ..item });
         }
+    }
+
+    /// The main mount, if AzuraCast does not have it.
+    fn added_mount(&mut self) -> Option<Mount> {
+        let (station, main) = (self.station, self.main.clone());
+        let is_kept = !mount_names(station).contains(&main);
+        if !is_kept && !needs_added_mount(station) {
+            return None;
+        }
+        let present = self.context.cluster.items.get(&Id::new(Kind::Mount, &main)).filter(|_| is_kept);
+        let field = |name: &str| present.and_then(|fields| fields.get(name));
+        let bitrate = field("playout_bitrate_kbit_per_s").and_then(|it| u32::try_from(it.as_u64()?).ok());
+        let reason = match is_kept {
+            true => format!("{main} is gone from AzuraCast, but stays, because it has the music."),
+            false => format!("Playlists play only as MP3, AAC or Opus, so {main} is added for them."),
+        };
+        self.note("", format!("{reason} The other mounts are transcoded from it."));
+        Some(Mount {
+            name: main.strip_prefix(&path(station, "")).unwrap_or(ADDED_MOUNT).into(),
+            enable_autodj: true,
+            format: field("playout_format")
+                .and_then(|it| it.as_str()?.split([' ', ',']).next())
+                .unwrap_or("mp3")
+                .into(),
+            bitrate_kbit_per_s: bitrate.or(Some(ADDED_MOUNT_KBIT_PER_S)),
+            is_visible: true,
+            has_login: field("private") == Some(&true.into()),
+            ..Mount::default()
+        })
     }
 
     /// The mounts that are transcoded from a private one are private too, so closing it could end the public programme.
