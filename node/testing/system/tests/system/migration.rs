@@ -166,10 +166,12 @@ impl Station<'_> {
             live["listeners"].is_u64() && live["listener_peak"].is_u64() && live["stream_start"].is_string(),
             "{stage}: {live}"
         );
-        wait_until(&format!("{stage}: the status lists all mounts except the hidden one"), TIMEOUT, || {
+        wait_until(&format!("{stage}: the status lists the public mounts"), TIMEOUT, || {
             let all = self.status("");
             let names = all.as_array()?.iter().map(|it| it["listenurl"].as_str()?.rsplit('/').next());
-            names.eq(["dj.mp3", "live.mp3", "members.mp3"].map(Some)).then_some(())
+            // Icecast lists a mount that needs a login too.
+            let protected = (stage == "Icecast").then_some("members.mp3");
+            names.eq(["dj.mp3", "live.mp3"].into_iter().chain(protected).map(Some)).then_some(())
         });
         let (code, playlist) = self.get(&format!("http://{SERVER}/live.mp3.m3u"));
         assert!(code == "200" && playlist.contains("/live.mp3"), "{stage}: {code} {playlist}");

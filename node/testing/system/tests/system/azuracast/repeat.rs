@@ -67,7 +67,7 @@ fn repeated_import_follows_the_backup_and_keeps_edits() {
     assert_eq!(run(&cluster, "ban list")["bans"], json!([]));
     let notes = report["notes"].to_string();
     for expected in
-        ["Moved.flac (title)", "radio.mp3 (title)", "dj old of", "dj ben of /listen/bay/radio.mp3: An earlier"]
+        ["Moved.flac (title)", "radio.mp3 (title)", "dj old of", "dj ben of /listen/bay/radio.mp3: The DJ is no longer"]
     {
         assert!(notes.contains(expected), "{expected}: {notes}");
     }
@@ -106,7 +106,7 @@ fn killed_import_resumes_from_a_separate_media_folder() {
     let mut job = cluster.testbed.spawn(Host::Node(1), "import.log", &line.each_ref().map(String::as_str));
     wait_until("some tracks", std::time::Duration::from_secs(60), || (tracks(&cluster).len() > 3).then_some(()));
     job.kill();
-    assert_eq!(run(&cluster, "list-mounts")["mounts"], json!([]), "the import was killed too late");
+    assert_eq!(run(&cluster, "playlist list")["playlists"], json!([]), "the import was killed too late");
 
     station.files.clear();
     let media = backups.join("unpacked/var/azuracast/stations/bay/media").display().to_string();
@@ -155,7 +155,8 @@ fn podcast_keeps_its_episodes_when_the_mounts_change() {
 
     station.tables.entry("station_mounts".into()).or_default().retain(|mount| mount["id"] != 1);
     let report = import(&cluster, &station, "b.zip", &[]);
-    assert_eq!([count(MAIN), count("/listen/bay/hq.mp3")], [2, 2], "{report}");
+    assert_eq!((count(MAIN), &report["left_out"]), (2, &json!([])), "{report}");
+    assert!(report["notes"].to_string().contains("stays, because it has the music"), "{report}");
 }
 
 #[test]

@@ -58,19 +58,23 @@ fn deleted_items_give_no_access_and_return_as_they_were() {
 
     assert!(fail(&cluster, 1, "bin restore anna").contains("restore that first"));
     assert!(fail(&cluster, 1, "bin restore ana").contains("nothing in the bin is named"));
-    assert_eq!(items(&json(&cluster, 1, "bin restore --since 1h --dry-run"), "restored").len(), 5);
+    assert_eq!(
+        items(&json(&cluster, 1, "bin restore --since 1h --dry-run"), "restored"),
+        ["playlist best", "track Old/1.wav"]
+    );
     assert_eq!(tracks(&cluster, 1), ["Old/2.wav", "Old/3.wav"]);
-    let restored = run(&cluster, 1, "bin restore --since 1h");
+    let restored = run(&cluster, 1, "bin restore /live.mp3 anna Jazz best Old/1.wav");
     assert!(restored.contains("DJ anna on /live.mp3: the old password works again"), "{restored}");
     assert_eq!(state(&cluster), before);
     assert!(is_accepted(&source));
     run(&cluster, 1, "dj delete /live.mp3 anna --yes");
     run(&cluster, 1, "show delete /live.mp3 Jazz --yes");
-    assert!(fail(&cluster, 1, "bin restore anna").contains("restore a show together with them"));
     run(&cluster, 1, "bin restore anna Jazz");
     assert_eq!(state(&cluster), before);
     run(&cluster, 1, "show delete /live.mp3 Jazz --yes --purge");
-    wait_for("the DJ, who has no show any more, follows the source", || is_accepted(&dj));
+    assert!(!is_accepted(&dj), "a DJ without a show has no time");
+    run(&cluster, 1, "dj edit /live.mp3 anna --any-time");
+    wait_for("the DJ follows the source", || is_accepted(&dj));
     assert_eq!(run(&cluster, 1, "bin list"), "The bin is empty.\n");
 }
 

@@ -48,31 +48,23 @@ fn earlier_run_brings_back_only_what_was_chosen() {
     assert!(fail(&cluster, 1, &format!("{restore} --at 2")).contains("has no run 2"));
     assert!(fail(&cluster, 1, &format!("{restore} --at yesterday")).contains("or earlier"));
     let plan = json(&cluster, 1, &format!("{restore} --at 1 --dry-run"));
-    let all = [
-        "mount /former.mp3",
-        "dj anna",
-        "dj ben",
-        "dj ben",
-        "show Jazz",
-        "track New/3.wav",
-        "track Old/1.wav",
-        "track Old/2.wav",
-    ];
-    assert_eq!(
-        (items(&plan, "restored"), items(&plan, "skipped")),
-        (all.map(String::from).into(), vec!["user carla".into()])
-    );
+    let all = ["show Jazz", "track New/3.wav", "track Old/1.wav", "track Old/2.wav"];
+    assert_eq!(items(&plan, "restored"), all);
+    assert_eq!(items(&plan, "skipped"), ["mount /former.mp3", "dj anna", "dj ben", "dj anna", "dj ben", "user carla"]);
     assert!(tracks(&cluster, 1).is_empty());
 
     let some = json(&cluster, 1, &format!("{restore} --at 1 --only show:Jazz --only Old --except 2.wav"));
     assert_eq!(
         (items(&some, "restored"), items(&some, "skipped")),
-        (vec![all[4].into(), all[6].into()], vec![all[7].into()])
+        (vec![all[0].into(), all[2].into()], vec![all[3].into()])
     );
     assert_eq!((json(&cluster, 1, "show list")["shows"].take(), audio_files(&cluster.data_dir(1)).len()), (shows, 1));
     run(&cluster, 1, &format!("{restore} --at 1 --except /former.mp3"));
     assert_eq!(texts(&json(&cluster, 1, "list-mounts")["mounts"], "/name"), ["/live.mp3"]);
-    assert_eq!(texts(&json(&cluster, 1, "dj list /live.mp3")["djs"], "/name"), ["anna", "ben"]);
+    let djs = || texts(&json(&cluster, 1, "dj list /live.mp3")["djs"], "/name");
+    assert_eq!(djs(), ["anna"]);
+    run(&cluster, 1, &format!("{restore} --at 1 --only dj:/live.mp3/ben"));
+    assert_eq!(djs(), ["anna", "ben"]);
     run(&cluster, 1, "library missing");
 
     // A lower count waits for a day, and then frees the audio that only the dropped runs had.
