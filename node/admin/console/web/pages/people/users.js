@@ -202,7 +202,7 @@ function usersTable(refresh) {
           button("Edit", () => editUser({ name, password, ...user }, refresh), {
             small: true,
             icon: "edit",
-            ariaLabel: `Change the role of ${name}`,
+            ariaLabel: `Edit the role of ${name}`,
           }),
           password &&
             (isMe(name)
