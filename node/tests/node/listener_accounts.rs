@@ -96,6 +96,11 @@ async fn leader_creates_the_secret_and_removes_expired_bans() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_manage_only_their_own_listeners_and_never_see_the_secret() {
     let (station, mut root) = start().await;
+    let request = RangeRequest { key: "autoradio/cluster/identities/live".into(), ..RangeRequest::default() };
+    let read = async || KvClient::new(station.by_port()).range(request.clone()).await.unwrap().into_inner().kvs.pop();
+    let stored = eventually("the mount has its id", read).await;
+    let identity: serde_json::Value = serde_json::from_slice(&stored.value).unwrap();
+    let subject = format!("/live {}", identity["own"]["id"].as_str().unwrap());
     let transcode = Some(TranscodeSettings { source: "/live".into(), codec: "mp3".into(), ..Default::default() });
     let settings = Some(MountSettings { transcode, ..MountSettings::default() });
     root.create_mount(CreateMountRequest { settings, ..create("/dj/copy") }).await.unwrap();
@@ -124,10 +129,6 @@ async fn operators_manage_only_their_own_listeners_and_never_see_the_secret() {
     let replace = LinkSecretRequest { replace: true, secret: String::new() };
     let new = root.link_secret(replace).await.unwrap().into_inner().secret;
     let signed = root.create_link(link("/live")).await.unwrap().into_inner();
-    let request = RangeRequest { key: "autoradio/cluster/identities/live".into(), ..RangeRequest::default() };
-    let stored = KvClient::new(station.by_port()).range(request).await.unwrap().into_inner().kvs.remove(0);
-    let identity: serde_json::Value = serde_json::from_slice(&stored.value).unwrap();
-    let subject = format!("/live {}", identity["own"]["id"].as_str().unwrap());
     let query = autoradio_access::link::LinkKey::new(&new).sign(&subject, signed.expires_ms / 1_000);
     assert!(old != new && signed.private && signed.stream_url.ends_with(&format!("/live?{query}")), "{signed:?}");
     let audit = format!("{:?}", station.audit(0).await);
