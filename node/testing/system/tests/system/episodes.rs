@@ -65,6 +65,6 @@ fn broadcast_with_the_death_of_its_origin_gives_one_episode() {
     let _ = cluster.radioctl_ok(1, &["backup", "--to", &backup]);
     let _ = cluster.radioctl_ok(1, &["delete-mount", MOUNT, "--yes"]);
     assert!(episodes(&cluster, 1).is_empty());
-    let _ = cluster.radioctl_ok(1, &["restore", "--from", &backup]);
+    let _ = cluster.radioctl_ok(1, &["restore", "--from", &backup, "--only", MOUNT]);
     assert_eq!(episodes(&cluster, 1), all);
 }

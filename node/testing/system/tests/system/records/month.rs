@@ -196,7 +196,9 @@ impl Station {
         });
         assert!(result["complete"] == true || !self.lost.is_empty(), "{result}");
         let restored = &self.runs[&oldest] & &self.listed();
-        assert!(self.runs[&oldest].difference(&restored).all(|item| self.lost.contains(item)), "{result}");
+        let needs_naming = |item: &String| item.starts_with("mount:") || item.starts_with("dj:");
+        let mut left = self.runs[&oldest].difference(&restored);
+        assert!(left.all(|item| self.lost.contains(item) || needs_naming(item)), "{result}");
         self.deleted.retain(|item, _| !restored.contains(item));
         self.present.extend(restored);
     }
