@@ -68,6 +68,11 @@ fn every_item_is_there_restorable_or_named_after_a_month_of_seeded_operations() 
     station.check();
 }
 
+/// Whether the item has a login, which a restore brings back only by name.
+fn needs_naming(item: &str) -> bool {
+    item.starts_with("mount:") || item.starts_with("dj:")
+}
+
 impl Station {
     fn run(&mut self, line: &str) {
         let n = self.rng.usize(1..=HOSTS);
@@ -196,7 +201,6 @@ impl Station {
         });
         assert!(result["complete"] == true || !self.lost.is_empty(), "{result}");
         let restored = &self.runs[&oldest] & &self.listed();
-        let needs_naming = |item: &String| item.starts_with("mount:") || item.starts_with("dj:");
         let mut left = self.runs[&oldest].difference(&restored);
         assert!(left.all(|item| self.lost.contains(item) || needs_naming(item)), "{result}");
         self.deleted.retain(|item, _| !restored.contains(item));
@@ -258,7 +262,7 @@ impl Station {
                     .get(&number)
                     .into_iter()
                     .flatten()
-                    .filter(|it| !failed.contains(&it.replace(':', " ")))
+                    .filter(|it| !failed.contains(&it.replace(':', " ")) && !needs_naming(it))
                     .cloned(),
             );
         }
