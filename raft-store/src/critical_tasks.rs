@@ -7,9 +7,9 @@
 use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::sync::watch;
 
-/// Records the first critical task that exited unexpectedly. Clones share the same state.
+/// Records why the first critical task failed. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CriticalTasks(watch::Sender<Option<&'static str>>);
+pub(crate) struct CriticalTasks(watch::Sender<Option<String>>);
 
 /// Guard that a critical task or thread holds while it runs.
 #[derive(Debug)]
@@ -25,11 +25,16 @@ impl CriticalTasks {
         CriticalTask { name, tasks: self.clone(), may_end: false }
     }
 
-    /// Waits until a task exits unexpectedly, and returns its name.
-    pub(crate) async fn wait_for_failure(&self) -> &'static str {
+    /// Waits until a task fails, and returns the reason.
+    pub(crate) async fn wait_for_failure(&self) -> String {
         // `self` holds the sender, so the channel cannot close.
         let lost = self.0.subscribe().until(Option::is_some).await;
-        lost.ok().flatten().unwrap_or("nothing")
+        lost.ok().flatten().unwrap_or_default()
+    }
+
+    /// Keeps the first reason, because later exits may only be consequences of the first.
+    fn record(&self, reason: String) {
+        self.0.send_if_modified(|lost| lost.is_none() && lost.replace(reason).is_none());
     }
 }
 
@@ -46,6 +51,11 @@ impl CriticalTask {
         self.finish();
     }
 
+    /// Stops the consensus on purpose.
+    pub(crate) fn fail(self, reason: &str) {
+        self.tasks.record(reason.into());
+    }
+
     /// Marks the task's exit as expected.
     pub(crate) fn finish(mut self) {
         self.may_end = true;
@@ -55,8 +65,7 @@ impl CriticalTask {
 impl Drop for CriticalTask {
     fn drop(&mut self) {
         if !self.may_end || std::thread::panicking() {
-            // Keep the first name, because later exits may only be consequences of the first.
-            self.tasks.0.send_if_modified(|lost| lost.is_none() && lost.replace(self.name).is_none());
+            self.tasks.record(format!("{} exited unexpectedly; this is a bug", self.name));
         }
     }
 }
@@ -80,6 +89,6 @@ mod tests {
         });
         assert!(panics.await.is_err());
         drop(tasks.register("what ended with it"));
-        assert_eq!(tasks.wait_for_failure().await, "what panics");
+        assert_eq!(tasks.wait_for_failure().await, "what panics exited unexpectedly; this is a bug");
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::{
     Consensus, ConsensusError, DiskSpace, RaftStatus, Role,
     messages::{self, AppendRequest, AppendResponse, Response},
-    rounds::{decode_payload, stopped},
+    rounds::{decode_with_floors, stopped},
     types::Vote,
     votes::ballot,
 };
@@ -96,7 +96,11 @@ impl Consensus {
 
     /// Handles an `AppendEntries` RPC.
     pub(crate) async fn handle_append(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let mut request: AppendRequest = decode_payload(payload)?;
+        let (mut request, notice) = decode_with_floors::<AppendRequest>(payload)?;
+        self.receive_floors(request.vote.leader_id.node_id, notice);
+        if self.is_diverged() {
+            return Err(stopped("this node must restart before it can follow a leader"));
+        }
         let refused = self.space().full && !request.entries.is_empty();
         let before = request.prev_log_id;
         if refused {

@@ -27,7 +27,7 @@ use crate::{
     clock::Moment,
     messages::{self, Response, VoteRequest, VoteResponse},
     quorum::Quorum,
-    rounds::{decode_payload, stopped},
+    rounds::{decode_payload, decode_with_floors, stopped},
     timeouts::STEP_ROUND_TRIPS,
     types::LogId,
     votes::ballot,
@@ -198,8 +198,8 @@ impl Consensus {
             }
             // Skip the campaign if this node cannot lead. With a stalled disk, for example, it could not persist its
             // own vote and would only keep other nodes from campaigning.
-            if self.outdated().is_some() || self.disk_waits.is_stalled() || !self.with_status(RaftStatus::may_campaign)
-            {
+            let is_unable = self.outdated().is_some() || self.disk_waits.is_stalled() || self.is_rolled_back();
+            if is_unable || !self.with_status(RaftStatus::may_campaign) {
                 self.rest_while_alone().await;
                 retry = self.quorum.now() + lease / 4;
                 continue;
@@ -282,9 +282,11 @@ impl Consensus {
     /// Sends a pre-vote request to each of `nodes`.
     fn request_pre_votes(&self, status: &RaftStatus, nodes: impl IntoIterator<Item = NodeId>) -> PreVoteResponses {
         let mut asked = JoinSet::new();
-        let Ok(payload) = messages::encode(&self.pre_vote_request()) else { return PreVoteResponses(asked) };
+        let request = self.pre_vote_request();
+        self.refresh_floors(status);
         for node in nodes {
-            let (transport, payload) = (self.transport.clone(), payload.clone());
+            let Ok(payload) = messages::encode(&(request, self.floors.notice_for(node))) else { continue };
+            let transport = self.transport.clone();
             let addr = status.addresses.get(&node).cloned().unwrap_or_default();
             let limit = self.quorum.timeouts.for_node(node, PRE_VOTE_TIMEOUT, STEP_ROUND_TRIPS);
             asked.spawn(async move {
@@ -311,10 +313,11 @@ impl Consensus {
 
     /// Handles a pre-vote request.
     pub(crate) fn handle_pre_vote(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let theirs: PreVoteRequest = decode_payload(payload)?;
+        let (theirs, notice) = decode_with_floors::<PreVoteRequest>(payload)?;
+        self.receive_floors(theirs.node, notice);
         let mine = self.pre_vote_request();
         let step = |base| self.quorum.timeouts.for_node(theirs.node, base, STEP_ROUND_TRIPS);
-        let is_for = !(self.is_bound(theirs.node) || self.disk_waits.is_stalled())
+        let is_for = !(self.is_bound(theirs.node) || self.disk_waits.is_stalled() || self.abstains_from(theirs.node))
             && self.candidacy.decide_pre_vote(mine, theirs, self.quorum.now() + step(VOTE_REQUEST_WAIT))
                 == PreVoteResponse::For
             && self.quorum.ignore_leader(theirs.node, step(IGNORE_LEADER_TIMEOUT));
@@ -338,7 +341,8 @@ impl Consensus {
         let (vote, last) = (self.last_vote(), self.log_end.get());
         let candidate = ballot(&request.vote);
         let is_bound = !is_transfer && self.is_bound(candidate.1);
-        if is_bound || request.last_log_id < last || !self.quorum.may_vote(candidate, is_transfer) {
+        let is_refused = is_bound || request.last_log_id < last || self.abstains_from(candidate.1);
+        if is_refused || !self.quorum.may_vote(candidate, is_transfer) {
             return messages::encode(&Response::Ok(VoteResponse::new(vote, last, false))).map_err(stopped);
         }
         let _voting = self.candidacy.vote(&self.quorum, candidate.1);

@@ -117,6 +117,9 @@ impl Consensus {
         if self.disk_waits.is_stalled() {
             return Err(ConsensusError::Membership("the target node's disk is stalled".into()));
         }
+        if self.is_rolled_back() {
+            return Err(ConsensusError::Membership("the target node is catching up".into()));
+        }
         if !status.voters.contains(&status.node_id) {
             return Err(ConsensusError::Membership("only a voter can become the leader".into()));
         }

@@ -17,7 +17,7 @@ use crate::{
     Consensus, ConsensusError, Options, RaftStatus, Role, RpcKind,
     clock::Moment,
     messages,
-    rounds::{decode_payload, stopped},
+    rounds::{decode_with_floors, stopped},
     timeouts::RPC_ROUND_TRIPS,
     votes::ballot,
 };
@@ -83,10 +83,15 @@ fn tick_for(interval: Duration) -> Duration {
 impl Consensus {
     /// Handles a heartbeat from a leader.
     pub(crate) fn handle_heartbeat(&self, payload: &[u8]) -> Result<Bytes, ConsensusError> {
-        let Heartbeat { leader, term, applied } = decode_payload(payload)?;
+        let (Heartbeat { leader, term, applied }, notice) = decode_with_floors(payload)?;
+        self.receive_floors(leader, notice);
+        self.lag.observe(applied, self.applied_index(), self.quorum.now());
         let promises = self.quorum.accept_leader((term, leader));
         let is_followed = self.with_status(|status| status.term == term && status.leader == Some(leader));
         let follows = is_followed && self.applied_index() >= applied;
+        if promises && follows {
+            self.note_caught_up();
+        }
         messages::encode(&(HeartbeatResponse { promises, follows }, self.quorum.timeouts.configured().0))
             .map_err(stopped)
     }
@@ -119,6 +124,7 @@ impl Consensus {
                 continue;
             };
             tried = self.quorum.now();
+            self.refresh_floors(&status);
             let before = std::mem::replace(&mut applied, status.applied_index);
             recipients.retain(|node, _| status.addresses.contains_key(node));
             for (node, addr) in status.addresses.into_iter().filter(|(node, _)| *node != status.node_id) {
@@ -148,7 +154,7 @@ impl Consensus {
     /// Sends one heartbeat, and returns the node's election timeout if it responds.
     async fn send_heartbeat(self, node: NodeId, addr: String, request: Heartbeat) -> Option<Duration> {
         let (sent_at, timeouts) = (self.quorum.now(), &self.quorum.timeouts);
-        let payload = messages::encode(&request).ok()?;
+        let payload = messages::encode(&(&request, self.floors.notice_for(node))).ok()?;
         let limit = timeouts.for_node(node, timeouts.configured().0, RPC_ROUND_TRIPS);
         let call = self.transport.call(node, addr, RpcKind::Heartbeat, payload, limit);
         // Errors need no handling: the node's last acknowledgement simply gets older.

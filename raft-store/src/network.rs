@@ -20,6 +20,7 @@ use crate::{
     handover::TransferFlag,
     messages::{self, AppendRequest, AppendResponse, Response, VoteRequest, VoteResponse},
     quorum::Quorum,
+    rollback::Floors,
     snapshot::StoredSnapshot,
     snapshot_transfer,
     timeouts::RPC_ROUND_TRIPS,
@@ -55,6 +56,7 @@ pub(crate) struct Network {
     pub(crate) disk_waits: DiskWaits,
     pub(crate) quorum: Quorum,
     pub(crate) votes: Votes,
+    pub(crate) floors: Floors,
     /// Cancels all RPCs at shutdown, so that the shutdown does not wait for them.
     pub(crate) closing: CancellationToken,
 }
@@ -69,6 +71,7 @@ pub(crate) struct Connection {
     disk_waits: DiskWaits,
     quorum: Quorum,
     votes: Votes,
+    floors: Floors,
     closing: CancellationToken,
     /// Set while the target node's disk is full. Holds the time when the node first reported the full disk, or when
     /// replication last paused for a log purge.
@@ -88,6 +91,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             disk_waits: self.disk_waits.clone(),
             quorum: self.quorum.clone(),
             votes: self.votes.clone(),
+            floors: self.floors.clone(),
             closing: self.closing.clone(),
             full: None,
         }
@@ -172,7 +176,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             rpc.entries.truncate(1);
         }
         let sent_at = self.quorum.now();
-        let response = self.call(RpcKind::Append, &rpc).await?.map_err(unreachable)?;
+        let request = (&rpc, self.floors.notice_for(self.target));
+        let response = self.call(RpcKind::Append, &request).await?.map_err(unreachable)?;
         if !matches!(response, AppendResponse::HigherVote(_)) {
             self.quorum.record_ack(rpc.vote.leader_id.term, self.target, sent_at);
         }

@@ -20,6 +20,7 @@ use crate::{
     metrics::MetricsWatch,
     network, quarantine,
     quorum::Quorum,
+    rollback::{self, Rollback},
     sled_folder::to_store_error,
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     state::StateMachine,
@@ -53,6 +54,7 @@ pub(crate) struct NodeFolder {
     pub(crate) storage: Storage,
     pub(crate) watermark: Watermark,
     pub(crate) space: SpaceMonitor,
+    pub(crate) rollback: Option<Rollback>,
     /// The critical tasks, with the thread that monitors disk space already registered.
     pub(crate) critical_tasks: CriticalTasks,
     /// The flusher thread. Join it after dropping the storage.
@@ -72,7 +74,11 @@ pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<NodeFolde
     if new {
         move_unused_log_aside(dir)?;
     }
-    let (disk, flusher) = SledDisk::open(&dir.join("log"), new)?;
+    let open_log = |new| SledDisk::open(&dir.join("log"), new);
+    let (disk, flusher) = match rollback::set_diverged_store_aside(dir, || open_log(true))? {
+        Some(empty) => empty,
+        None => open_log(new)?,
+    };
     let opening = |what: &str| {
         let what = format!("opening {what} in {}", dir.display());
         move |source| StoreError::Io { what, source }
@@ -90,7 +96,8 @@ pub(crate) fn folder(options: &Options, identity: &Identity) -> Result<NodeFolde
         quarantine::clear(dir).map_err(io_error)?;
     }
     let storage = Storage { disk: Arc::new(disk), files: Arc::new(files) };
-    Ok(NodeFolder { storage, watermark, space, critical_tasks, flusher })
+    let rollback = rollback::read(dir).map_err(opening("the record of a rollback"))?;
+    Ok(NodeFolder { storage, watermark, space, rollback, critical_tasks, flusher })
 }
 
 /// Renames a log whose folder has no identity file. Such a log comes from an interrupted initialization and holds no
@@ -181,6 +188,8 @@ pub(crate) fn config(options: &Options, identity: &Identity) -> Config {
         enable_tick: false,
         enable_heartbeat: false,
         enable_elect: false,
+        // `rollback.rs` keeps such a follower from voting until it has caught up.
+        allow_log_reversion: Some(true),
         enable_leader_restore: Some(false),
         removed_leader_step_down: StepDownPolicy::Never,
         install_snapshot_timeout: rpc_timeout_ms,
@@ -232,7 +241,7 @@ pub(crate) fn publish_status(
                 changed = timeout(period, metrics.changed()) => {
                     (changed.is_ok(), matches!(changed, Ok(Err(_))).then(|| RAFT_TASK_EXITED.to_owned()))
                 }
-                lost = &mut lost => (true, Some(format!("{lost} exited unexpectedly; this is a bug"))),
+                reason = &mut lost => (true, Some(reason)),
             };
             let mut status = RaftStatus::from_metrics(&metrics.latest(), &quorum);
             if let Some(reason) = ended {

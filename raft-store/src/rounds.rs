@@ -20,6 +20,7 @@ use crate::{
     network::{BACKOFF, RESPONSE_TIMEOUT},
     proposals::LogPosition,
     quorum::Quorum,
+    rollback::FloorNotice,
     timeouts::{RPC_ROUND_TRIPS, STEP_ROUND_TRIPS, Timeouts},
     types::{LogId, Outcome, Payload, Raft, Reply, TypeConfig},
 };
@@ -142,6 +143,16 @@ fn is_first_entry_uncommitted(error: &WriteError) -> bool {
 /// Decodes an RPC payload from another node.
 pub(crate) fn decode_payload<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, ConsensusError> {
     messages::decode(payload).map_err(stopped)
+}
+
+/// Decodes a request, and the notice that follows it. Commit notices and the requests of earlier releases have none.
+pub(crate) fn decode_with_floors<T: serde::de::DeserializeOwned>(
+    payload: &[u8],
+) -> Result<(T, Option<FloorNotice>), ConsensusError> {
+    match messages::decode(payload) {
+        Ok((request, notice)) => Ok((request, Some(notice))),
+        Err(_) => Ok((decode_payload(payload)?, None)),
+    }
 }
 
 /// Converts openraft's write error.

@@ -99,7 +99,8 @@ impl RaftStatus {
 
     /// Whether this node is the leader and the only member. No timeout can change that, so the heartbeat and election
     /// timers may pause.
-    pub(crate) fn leads_alone(&self) -> bool {
+    #[must_use]
+    pub fn leads_alone(&self) -> bool {
         self.role == Role::Leader && self.voters == [self.node_id] && self.learners.is_empty()
     }
 

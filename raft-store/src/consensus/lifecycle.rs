@@ -21,6 +21,7 @@ use crate::{
     erasure::Eraser,
     handover::TransferFlag,
     identity,
+    lag::Lag,
     log::LogStore,
     metrics::MetricsWatch,
     network::Network,
@@ -28,6 +29,7 @@ use crate::{
     proposals::ProposalBatcher,
     quarantine,
     quorum::Quorum,
+    rollback::{self, Floors, Rollback, RollbackState},
     rounds::{Rounds, stopped, with_timeout},
     snapshot::Snapshots,
     snapshot_fetch::{self, OutgoingSnapshot},
@@ -49,6 +51,7 @@ struct Parts {
     state: StateMachine,
     snapshots: Snapshots,
     space: SpaceMonitor,
+    rollback: Option<Rollback>,
     critical_tasks: CriticalTasks,
     flusher: Option<JoinHandle<()>>,
 }
@@ -72,11 +75,11 @@ impl Consensus {
         Box::pin(async move {
             let dir = options.dir.clone();
             let (open_options, owner) = (options.clone(), identity.clone());
-            let (log, snapshots, space, critical_tasks, flusher) = blocking(&dir, &identity, move || {
-                let NodeFolder { storage, watermark, space, critical_tasks, flusher } =
+            let (log, snapshots, space, rollback, critical_tasks, flusher) = blocking(&dir, &identity, move || {
+                let NodeFolder { storage, watermark, space, rollback, critical_tasks, flusher } =
                     open::folder(&open_options, &owner)?;
                 let (log, snapshots) = open::logs(&open_options.dir, storage, Some(watermark), owner.node_id)?;
-                Ok((log, snapshots, space, critical_tasks, flusher))
+                Ok((log, snapshots, space, rollback, critical_tasks, flusher))
             })
             .await?;
             let read = || {
@@ -103,8 +106,10 @@ impl Consensus {
             let transfer_task = critical_tasks.register("the task that transfers leadership when the disk is full");
             let erasing = critical_tasks.register("the task that erases deleted file content");
             let eraser = Eraser::new(state.erasures(), log.clone(), &options);
-            let parts = Parts { log, state, snapshots, space, critical_tasks, flusher: Some(flusher) };
+            let saving = critical_tasks.register("the task that records a rollback");
+            let parts = Parts { log, state, snapshots, space, rollback, critical_tasks, flusher: Some(flusher) };
             let consensus = Self::run(&options, &identity, transport, parts).await?;
+            tokio::spawn(rollback::keep_saved(consensus.clone(), options.dir.clone(), rollback, saving));
             addresses::spawn_writer(options.dir, consensus.watch_status());
             tokio::spawn(transfer_task.run(consensus.clone().transfer_leadership_when_full()));
             tokio::spawn(erasing.run(eraser.run(consensus.clone())));
@@ -126,7 +131,7 @@ impl Consensus {
             let (log, snapshots) = open::logs(&options.dir, storage, None, identity.node_id)?;
             let state = open::state(&options.dir, &log, &snapshots, observer, VersionGuard::new(options.level))?;
             let (space, critical_tasks) = (SpaceMonitor::none(), CriticalTasks::default());
-            let parts = Parts { log, state, snapshots, space, critical_tasks, flusher: None };
+            let parts = Parts { log, state, snapshots, space, rollback: None, critical_tasks, flusher: None };
             Self::run(&options, &identity, transport, parts).await
         })
     }
@@ -137,7 +142,7 @@ impl Consensus {
         transport: Arc<dyn Transport>,
         parts: Parts,
     ) -> Result<Self, StoreError> {
-        let Parts { log, mut state, snapshots, space, critical_tasks, flusher } = parts;
+        let Parts { log, mut state, snapshots, space, rollback, critical_tasks, flusher } = parts;
         state.critical_task = Some(critical_tasks.register("the task that applies committed entries").may_end());
         let wrong = |e: &dyn std::fmt::Display| StoreError::Io {
             what: "validating the Raft options".into(),
@@ -148,7 +153,7 @@ impl Consensus {
         let (full_peers, closing) = (FullPeers::default(), CancellationToken::new());
         let (disk_waits, last_proposal, log_end, votes) =
             (log.waits(), log.last_proposal(), log.end(), Votes::default());
-        let outdated = state.outdated.clone();
+        let (outdated, floors) = (state.outdated.clone(), Floors::default());
         let quorum =
             Quorum::new(options, transport.clone(), log.last_ballot().map_err(|e| startup_error(&options.dir, &e))?);
         let network = Network {
@@ -158,6 +163,7 @@ impl Consensus {
             disk_waits: disk_waits.clone(),
             quorum: quorum.clone(),
             votes: votes.clone(),
+            floors: floors.clone(),
             closing: closing.clone(),
         };
         let raft = Raft::new(identity.node_id, Arc::new(config), network, log, state)
@@ -183,6 +189,9 @@ impl Consensus {
             outdated,
             quorum,
             votes,
+            floors,
+            rollback: RollbackState::new(rollback),
+            lag: Lag::default(),
             disk_waits,
             log_end,
             applied,

@@ -11,6 +11,7 @@ mod formats;
 mod full;
 mod lost;
 mod power;
+mod rollback;
 mod rot;
 mod seed;
 mod slow;

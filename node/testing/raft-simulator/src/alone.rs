@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     nemesis::{Nemesis, SLOW_SYNC_MS},
+    node::Slot,
     scenario::SingleFault,
     wire::Address,
     world::World,
@@ -66,6 +67,10 @@ impl Nemesis {
         self.faults += 1;
         match kind {
             SingleFault::Killed => self.kill(world, victim),
+            SingleFault::RolledBack => {
+                self.kill(world, victim);
+                world.slots[victim].roll_back();
+            }
             SingleFault::Paused => self.pause(world, victim, lasts_ms),
             SingleFault::DiskHangs => self.hang(world, victim, lasts_ms),
             SingleFault::SlowDisks => {
@@ -80,6 +85,8 @@ impl Nemesis {
                 self.cut_off(world, victim);
             }
         }
+        // The next rollback goes back to this moment, so it also undoes the votes that this fault causes.
+        world.slots.iter_mut().for_each(Slot::take_image);
         let what = format!("{kind:?}, node{victim}, for {lasts_ms} ms");
         world.shared.net.note(&("alone", &what), &[]);
         self.alone =

@@ -28,7 +28,7 @@ const VOTE: &[u8] = b"vote";
 
 type Cells = BTreeMap<Vec<u8>, Vec<u8>>;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Trees {
     log: Cells,
     marks: Cells,
@@ -71,6 +71,12 @@ struct Inner {
     /// The duration of each sync while the disk is slow.
     slowed: Option<RangeInclusive<u64>>,
     rng: Rng,
+}
+
+/// A copy of what a disk held at one moment.
+pub(crate) struct DiskImage {
+    trees: Trees,
+    files: BTreeMap<String, Vec<u8>>,
 }
 
 /// A simulated disk. Clones refer to the same disk.
@@ -137,7 +143,20 @@ impl SimDisk {
             inner.keep(usize::try_from(reached).unwrap_or(0), self.planted);
             inner.pending.clear();
             inner.waiting.clear();
-            inner.seen = Trees { log: inner.durable.log.clone(), marks: inner.durable.marks.clone() };
+            inner.seen = inner.durable.clone();
+        });
+    }
+
+    pub(crate) fn image(&self) -> DiskImage {
+        self.with(|inner| DiskImage { trees: inner.durable.clone(), files: inner.files.clone() })
+    }
+
+    /// Replaces the content of a stopped node's disk.
+    pub(crate) fn restore(&self, image: DiskImage) {
+        self.with(|inner| {
+            inner.seen = image.trees.clone();
+            inner.durable = image.trees;
+            inner.files = image.files;
         });
     }
 

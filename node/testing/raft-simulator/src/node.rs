@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use crate::{
-    disk::SimDisk,
+    disk::{DiskImage, SimDisk},
     findings::Findings,
     leases::{Leases, keep_leases},
     net::{Net, Packet},
@@ -24,6 +24,9 @@ use crate::{
 
 /// Clock speeds in thousandths of real time, so that the nodes' clocks drift apart.
 const RATE: RangeInclusive<u64> = 985..=1_015;
+
+/// The time that restoring an image takes. The writes that the old disk has acknowledged are complete by then.
+const RESTORE_MS: u64 = 400;
 
 /// State that all nodes share.
 #[derive(Clone)]
@@ -99,6 +102,10 @@ pub(crate) struct Slot {
     pub(crate) place: usize,
     pub(crate) id: Option<NodeId>,
     disk: Option<SimDisk>,
+    image: Option<DiskImage>,
+    /// The image that replaces the disk at the next start.
+    restored: Option<DiskImage>,
+    was_rolled_back: bool,
     pub(crate) process: Option<Process>,
     starts: u64,
     /// The highest term that the node has reported.
@@ -121,6 +128,9 @@ impl Slot {
             place,
             id: None,
             disk: None,
+            image: None,
+            restored: None,
+            was_rolled_back: false,
             process: None,
             starts: 0,
             term: 0,
@@ -147,6 +157,11 @@ impl Slot {
     /// Starts the node on its disk.
     pub(crate) fn start(&mut self, now_ms: u64, shared: &Shared) -> Result<(), StoreError> {
         let (Some(id), Some(disk)) = (self.id, self.disk.clone()) else { return Ok(()) };
+        if let Some(image) = self.restored.take() {
+            disk.restore(image);
+            self.term = 0;
+            self.was_rolled_back = true;
+        }
         self.starts += 1;
         self.restart_ms = None;
         let mut rng = Rng::of(shared.seed, "life", id ^ (self.starts << 32));
@@ -204,6 +219,9 @@ impl Slot {
                 .add_internal(format!("node{} forgot its vote: term {} after {}", self.place, status.term, self.term));
         }
         self.term = self.term.max(status.term);
+        if process.server.consensus.is_rolled_back() && !self.was_rolled_back {
+            findings.add_internal(format!("node{} wrongly believes that its disk was rolled back", self.place));
+        }
         if let Some(fatal) = status.fatal {
             findings.add_internal(format!("the consensus of node{} stopped: {fatal}", self.place));
         }
@@ -227,6 +245,17 @@ impl Slot {
         if let Some(disk) = &self.disk {
             disk.crash();
         }
+    }
+
+    /// Keeps a copy of the disk for [`Self::roll_back`].
+    pub(crate) fn take_image(&mut self) {
+        self.image = self.disk.as_ref().map(SimDisk::image);
+    }
+
+    /// Makes a killed node start from its last image, if it has one.
+    pub(crate) fn roll_back(&mut self) {
+        self.restored = self.image.take();
+        self.restart_ms = self.restart_ms.map(|at_ms| at_ms + RESTORE_MS);
     }
 
     /// Sets the duration of each sync. `None` restores the normal duration.

@@ -38,11 +38,13 @@ pub enum SingleFault {
     /// Like `CutOff`, but only for about the length of an election, and with syncs of 100 ms. The old leader returns
     /// just as a new one is being elected.
     CutShort,
+    /// A node is killed, and starts again from an image of its disk that is some seconds old.
+    RolledBack,
 }
 
 impl SingleFault {
     /// Every kind of single fault.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Killed,
         Self::Paused,
         Self::DiskHangs,
@@ -51,6 +53,7 @@ impl SingleFault {
         Self::SlowLinks,
         Self::CutOff,
         Self::CutShort,
+        Self::RolledBack,
     ];
 }
 

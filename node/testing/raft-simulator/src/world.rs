@@ -294,7 +294,10 @@ impl World {
             return false;
         };
         let known = leader.voters.len() + leader.learners.len();
-        known == statuses.len() && statuses.iter().all(|s| s.applied_index == leader.last_log_index)
+        let abstains = |slot: &Slot| slot.process.as_ref().is_some_and(|life| life.server.consensus.is_behind());
+        known == statuses.len()
+            && !self.slots.iter().any(abstains)
+            && statuses.iter().all(|s| s.applied_index == leader.last_log_index)
     }
 
     /// Runs the checkers on the recorded histories and final states.
