@@ -116,10 +116,11 @@ impl RequestHead {
         self.header("icy-metaint").and_then(|v| v.parse().ok()).filter(|bytes| *bytes > 0)
     }
 
-    /// Whether the client waits for `100 Continue` before it sends its body.
+    /// Whether the client waits for `100 Continue` before it sends its body. HTTP/1.0 has no such response, but
+    /// Liquidsoap's PUT asks for it there too, and Icecast sends it.
     #[must_use]
     pub fn expects_continue(&self) -> bool {
-        self.version == Version::Http11 && self.has_token("expect", "100-continue")
+        (self.version == Version::Http11 || self.method == "PUT") && self.has_token("expect", "100-continue")
     }
 
     /// Whether the body uses chunked transfer coding.

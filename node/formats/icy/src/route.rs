@@ -108,6 +108,9 @@ pub enum Route {
     ShoutcastTitle(String),
     /// `OPTIONS` for the server or for a path, including CORS preflight requests.
     Options,
+    /// libshout's `OPTIONS` that asks to switch to TLS (RFC 2817). It must get no response, as in Icecast 2.4: if TLS is
+    /// required, libshout repeats the request without end after any response but the switch.
+    TlsUpgrade,
     /// libshout's `GET /admin/!POKE`. libshout expects a 400 response, from which it identifies the server.
     Poke,
     /// The local Icecast requests authentication of a source.
@@ -146,6 +149,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
     };
     let method = head.method.as_str();
     match table::find(method, &head.path) {
+        Some(Handler::Options) if head.has_token("upgrade", "TLS/1.0") => Route::TlsUpgrade,
         Some(Handler::Options) => Route::Options,
         _ if method == "CONNECT" || head.path == "*" => bad(400, "this server is not a proxy"),
         Some(Handler::Source) => source(&head.path, is_built_in),

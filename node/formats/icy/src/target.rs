@@ -96,7 +96,7 @@ fn parse_query(raw: &[u8], fallback: Option<&'static Encoding>) -> Vec<(String, 
     let words: Vec<&[u8]> = pairs.iter().filter(|(name, _)| is_title(name)).map(|(_, value)| &value[..]).collect();
     let title_charset = charset::detect(&words.join(&b' '), declared, fallback);
     let text = |name, value| match is_title(name) {
-        true => title_charset.decode_with_bom_removal(value).0.into_owned(),
+        true => title_charset.decode(value).0.into_owned(),
         false => to_text(value, fallback),
     };
     pairs.iter().map(|(name, value)| (to_text(name, None), text(name, value))).collect()
@@ -128,6 +128,7 @@ mod tests {
         assert_eq!(ok("/a?charset=ISO-8859-1&song=%C3%A9").1[1].1, "é", "UTF-8 is tried first");
         assert_eq!(ok("/a?charset=KOI8-R&song=%ee%cf%cb%d4%c0%d2%ce").1[1].1, "Ноктюрн");
         assert_eq!(ok("/a?charset=utf-8&song=%d0%9d%d0%be").1[1].1, "Но");
+        assert_eq!(ok("/a?charset=UTF-16&song=%fe%ff%00%e9").1[1].1, "é", "the byte order mark decides");
         assert_eq!(ok("/a?song=%cd%ee%ea%f2%fe%f0%ed").1[0].1, "Ноктюрн", "an undeclared charset is guessed");
         assert_eq!(ok("/a?song=Sch%f6n%20%93%e9t%e9%94").1[0].1, "Schön “été”");
         assert_eq!(ok("/a?flag&song=").1, vec![("flag".into(), String::new()), ("song".into(), String::new())]);

@@ -109,6 +109,7 @@ impl Inlet<'_> {
         let own = &self.options.mount;
         match route_among(head, &|mount| mount == own) {
             Route::Options => Ok(allowed(&date::now()).to_bytes()),
+            Route::TlsUpgrade => Ok(Vec::new()),
             Route::Poke => Ok(poke(&date::now()).to_bytes()),
             Route::Source { mount, .. } if mount == *own => {
                 self.check(head, None).await?;

@@ -192,6 +192,8 @@ async fn only_clients_with_a_certificate_from_the_ca_are_accepted() {
 
     let answer = until_closed(connect(at, "GET /v2/members HTTP/1.1\r\nHost: x\r\n\r\n").await).await;
     assert!(answer.starts_with("HTTP/1.0 400") && answer.contains("HTTP request to an HTTPS server"), "{answer}");
+    let probe = until_closed(connect(at, "GET /admin/!POKE HTTP/1.1\r\nHost: x\r\n\r\n").await).await;
+    assert_eq!(probe, "", "libshout tries TLS only if its probe gets no response");
 
     // The plain listener is not affected.
     super::kv(&cluster, 0).put(put("b", "2")).await.unwrap();

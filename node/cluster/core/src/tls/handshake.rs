@@ -3,7 +3,10 @@
 use std::{io, sync::Arc};
 
 use rustls::ServerConfig;
-use tokio::{io::AsyncWriteExt, net::TcpStream};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use super::{PeerCommonName, certificate_info};
@@ -14,6 +17,12 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 /// The response to a plaintext HTTP request. It uses Go's wording, which etcd clients already know.
 const PLAINTEXT_RESPONSE: &[u8] = b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     Client sent an HTTP request to an HTTPS server.\n";
+
+/// How much of a plaintext request is read. Closing with unread bytes resets the connection.
+const PLAINTEXT_BYTES_MAX: usize = 4_096;
+
+/// The start of libshout's plaintext probes. By default it tries TLS only if they get no response.
+const LIBSHOUT_PROBES: [&[u8]; 2] = [b"OPTIONS * ", b"GET /admin/!POKE "];
 
 /// Why a TLS connection could not be established.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +46,11 @@ pub async fn accept(
 ) -> Result<(TlsStream<TcpStream>, Option<PeerCommonName>), HandshakeError> {
     let mut first = [0];
     if stream.peek(&mut first).await? > 0 && first[0] != HANDSHAKE_RECORD {
-        stream.write_all(PLAINTEXT_RESPONSE).await?;
+        let mut request = vec![0; PLAINTEXT_BYTES_MAX];
+        let bytes = stream.read(&mut request).await?;
+        if !LIBSHOUT_PROBES.iter().any(|probe| request[..bytes].starts_with(probe)) {
+            stream.write_all(PLAINTEXT_RESPONSE).await?;
+        }
         stream.shutdown().await?;
         return Err(HandshakeError::Plain);
     }

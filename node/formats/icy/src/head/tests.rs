@@ -18,6 +18,13 @@ fn status(text: &str) -> u16 {
 }
 
 #[test]
+fn put_gets_the_continue_that_it_expects_in_both_versions() {
+    let expects = |line: &str| parse_complete(&format!("{line}\r\nExpect: 100-continue\r\n\r\n")).expects_continue();
+    assert!(expects("PUT /a HTTP/1.0") && expects("PUT /a HTTP/1.1"));
+    assert!(!expects("SOURCE /a HTTP/1.0"));
+}
+
+#[test]
 fn ffmpeg_put_is_parsed() {
     let text = "PUT /live.ogg HTTP/1.1\r\nUser-Agent: Lavf/59.27.100\r\nAccept: */*\r\nExpect: 100-continue\r\nConnection: close\r\n\
          Host: 10.0.0.1:80\r\nContent-Type: application/ogg\r\nIcy-MetaData: 1\r\nAuthorization: Basic c291cmNlOmhhY2ttZQ==\r\n\

@@ -28,6 +28,7 @@ fn route_of(text: &str) -> String {
         }
         Route::ShoutcastTitle(password) => format!("shoutcast title {password}"),
         Route::Options => "options".into(),
+        Route::TlsUpgrade => "upgrade".into(),
         Route::Poke => "poke".into(),
         Route::Redirect { location, .. } => format!("redirect {location}"),
         Route::IcecastLogin => "icecast-login".into(),
@@ -68,7 +69,7 @@ fn real_sources() {
         (
             "gstreamer (libshout) upgrade",
             "OPTIONS * HTTP/1.1|Host: 127.0.0.98:80|User-Agent: GStreamer 1.22.0|Connection: Upgrade|Upgrade: TLS/1.0, HTTP/1.1",
-            "options",
+            "upgrade",
         ),
         ("gstreamer poke", "GET /admin/!POKE HTTP/1.1|Host: 127.0.0.98:80|User-Agent: GStreamer 1.22.0", "poke"),
         (

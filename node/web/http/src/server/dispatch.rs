@@ -108,6 +108,7 @@ pub(crate) fn start_handler(
             Box::pin(async move { metadata::serve_shoutcast(&state, request, &password).await })
         }
         Route::Options => Box::pin(async move { request.respond(&options(&date::now())).await }),
+        Route::TlsUpgrade => Box::pin(async move { request.respond_http1(&[]).await }),
         Route::Poke => Box::pin(async move { request.respond(&poke(&date::now())).await }),
         Route::Redirect { location, is_permanent } => {
             let build = if is_permanent { permanent_redirect } else { redirect };
