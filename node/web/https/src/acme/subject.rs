@@ -78,14 +78,17 @@ fn check_addresses(name: &str, found: &[IpAddr], own: &BTreeSet<IpAddr>) -> Resu
     }
 }
 
-/// The domain, and those names of the nodes that also point at them.
-async fn names_that_point_here(view: &ClusterView, domain: &str) -> Result<Vec<String>, String> {
-    let own = BTreeSet::from_iter(live_members(view).flat_map(|member| member.public.ips.iter().copied()));
-    check_addresses(domain, &delegation::addresses_of(domain).await, &own)?;
+fn own_addresses(view: &ClusterView) -> BTreeSet<IpAddr> {
+    live_members(view).flat_map(|member| member.public.ips.iter().copied()).collect()
+}
+
+/// The domain, and those names of the nodes that point at them.
+async fn names_for_http(view: &ClusterView, domain: &str) -> Vec<String> {
+    let own = own_addresses(view);
     let hosts = Vec::from_iter(live_members(view).filter_map(|member| node_host(member, domain)));
     let found = join_all(hosts.iter().map(|host| delegation::addresses_of(host))).await;
     let pointing = hosts.into_iter().zip(found).filter(|(host, found)| check_addresses(host, found, &own).is_ok());
-    Ok([domain.to_owned()].into_iter().chain(pointing.map(|(host, _)| host)).collect())
+    [domain.to_owned()].into_iter().chain(pointing.map(|(host, _)| host)).collect()
 }
 
 /// The names of nodes that point at them, and that a certificate without a wildcard lacks. A node may have been down
@@ -96,7 +99,10 @@ pub(super) async fn uncovered_names(view: &ClusterView, domain: &str, current: &
     if domain.is_empty() || has_wildcard(current) || !hosts.any(|host| is_uncovered(&host)) {
         return Vec::new();
     }
-    names_that_point_here(view, domain).await.unwrap_or_default().into_iter().filter(is_uncovered).collect()
+    if check_addresses(domain, &delegation::addresses_of(domain).await, &own_addresses(view)).is_err() {
+        return Vec::new();
+    }
+    names_for_http(view, domain).await.into_iter().filter(is_uncovered).collect()
 }
 
 fn has_wildcard(certificate: &CertificateDetails) -> bool {
@@ -132,10 +138,15 @@ pub(super) async fn choose(
         return Ok((zone, DelegationCheck::Failed(conflict)));
     }
     Ok(match delegation::check(ctx, domain).await? {
-        DelegationCheck::Failed(reason) if !needs_wildcard => match names_that_point_here(&view, domain).await {
-            Ok(names) => (Subject::Names(names), DelegationCheck::Passed),
-            Err(other) => (zone, DelegationCheck::Failed(format!("{other}, and {reason}"))),
-        },
+        DelegationCheck::Failed(reason) if !needs_wildcard => {
+            let found = delegation::addresses_of(domain).await;
+            let check = match check_addresses(domain, &found, &own_addresses(&view)) {
+                Ok(()) => DelegationCheck::Passed,
+                Err(other) => DelegationCheck::Failed(format!("{other}, and {reason}")),
+            };
+            // An order may go ahead despite the check. A domain with plain records can then pass only HTTP-01.
+            (if found.is_empty() { zone } else { Subject::Names(names_for_http(&view, domain).await) }, check)
+        }
         check => (zone, check),
     })
 }
