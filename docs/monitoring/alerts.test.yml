@@ -59,3 +59,31 @@ tests:
           - {labels: '{alertname="AutoradioChildRestarts"}', value: 1}
           - {labels: '{alertname="AutoradioHooksFail"}', value: 1}
           - {labels: '{alertname="AutoradioHttpsCertificateExpires"}', value: 1}
+  - name: the alert lasts until the source is back, although the listeners have left
+    interval: 1m
+    input_series:
+      - series: autoradio_mount_source_up{job="autoradio",instance="a",mount="/live.mp3"}
+        values: 1x10 0x300 1x10
+      - series: autoradio_mount_listeners{job="autoradio",instance="a",mount="/live.mp3"}
+        values: 50x10 0x310
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="AutoradioSourceLost",alertstate="firing"})
+        eval_time: 5h
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="AutoradioSourceLost"})
+        eval_time: 5h15m
+        exp_samples: []
+  - name: a failing relay and an old backup
+    interval: 5m
+    input_series:
+      - series: autoradio_relays_failing{job="autoradio",instance="a"}
+        values: 0x560 1x40
+      - series: autoradio_backup_time_seconds{job="autoradio",instance="a"}
+        values: 60x600
+    promql_expr_test:
+      - expr: count(ALERTS{alertname=~"AutoradioRelayFails|AutoradioBackupOld"})
+        eval_time: 46h
+        exp_samples: []
+      - expr: count(ALERTS{alertname=~"AutoradioRelayFails|AutoradioBackupOld",alertstate="firing"})
+        eval_time: 49h
+        exp_samples: [{labels: '{}', value: 2}]

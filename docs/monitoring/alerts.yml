@@ -39,13 +39,27 @@ groups:
         annotations:
           summary: "The Raft leader keeps changing. Check the disks and the network."
       - alert: AutoradioSourceLost
+        # The listeners soon leave, so the rule also reads its own state.
         expr: max by (job, mount) (autoradio_mount_source_up) == 0
-          and sum by (job, mount) (max_over_time(autoradio_mount_listeners[15m])) > 0
+          and (sum by (job, mount) (max_over_time(autoradio_mount_listeners[15m])) > 0
           and max by (job, mount) (max_over_time(autoradio_mount_source_up[1h])) == 1
+          or max by (job, mount) (max_over_time(ALERTS{alertname="AutoradioSourceLost", alertstate="firing"}[1h])))
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.mount }} had listeners and has lost its source."
+      - alert: AutoradioRelayFails
+        expr: max by (job) (autoradio_relays_failing) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "All URLs of a relay fail. Run radioctl status."
+      - alert: AutoradioBackupOld
+        expr: time() - (max by (job) (autoradio_backup_time_seconds) > 0) > 2 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last complete backup is more than two days old. Run radioctl status."
       - alert: AutoradioGaps
         expr: max by (job, mount) (increase(autoradio_mount_gaps_total[15m])) > 3
         for: 1m
