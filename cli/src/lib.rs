@@ -27,6 +27,7 @@ mod undo;
 use std::{
     io::{self, Write},
     process::ExitCode,
+    sync::Arc,
 };
 
 use autoradio_text::{Message, redact, sanitize};
@@ -106,6 +107,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
         output: args.output,
         style: output_style(),
         one_line: false,
+        has_changed: Arc::default(),
     };
     questions::confirm(&args.command)?;
     if let Ok(line) = Args::command().try_get_matches() {
@@ -113,7 +115,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Output)?;
     let result = runtime.block_on(async {
-        let outcome = session.run(&args.command).await?;
+        let outcome = session.run(&args.command).await.map_err(|error| session.final_error(error))?;
         print(&outcome.text)?;
         Ok(outcome.exit)
     });

@@ -10,6 +10,8 @@ const DETAILED_BYTES_MAX: usize = 1_024;
 const DOMAIN: &str = "autoradio";
 /// The `ErrorInfo.reason` of a change to a resource that somebody else has changed.
 const STALE: &str = "STALE";
+/// The `ErrorInfo.reason` of a call that failed after it had changed something.
+const PARTLY_DONE: &str = "PARTLY_DONE";
 
 /// A status whose `ErrorInfo.reason` is `name`.
 fn detailed(code: Code, name: &str, message: Message) -> Status {
@@ -61,6 +63,21 @@ pub fn is_stale(status: &Status) -> bool {
     status.get_details_error_info().is_some_and(|info| info.reason == STALE)
 }
 
+/// The status of a call whose later step failed with `status`. `done` names what the earlier steps have changed.
+///
+/// The code is not that of the failed step, because callers take a refusal to mean that nothing has changed.
+pub fn after(done: &str, status: &Status) -> Status {
+    let is_unknown = matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled);
+    let Message { reason, advice, .. } = message(status);
+    let message = Message { reason: format!("{done}, but the rest failed: {reason}"), field: None, advice };
+    detailed(if is_unknown { status.code() } else { Code::Unknown }, PARTLY_DONE, message)
+}
+
+/// Whether the status came from [`after`].
+pub fn is_partly_done(status: &Status) -> bool {
+    status.get_details_error_info().is_some_and(|info| info.reason == PARTLY_DONE)
+}
+
 /// The parts of a status's message. Without details, they come from its text.
 pub fn message(status: &Status) -> Message {
     let details = status.get_error_details();
@@ -77,4 +94,18 @@ pub fn message(status: &Status) -> Message {
         Some(Message { reason: part("reason")?, field: None, advice })
     });
     Message { field, ..from_details.unwrap_or_else(|| Message::parse(status.message())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_after_a_change_is_no_refusal_and_keeps_its_advice() {
+        let status = after("the user is added", &not_found(autoradio_text::advise!(Action::ListUsers, "no such user")));
+        assert!(status.code() == Code::Unknown && is_partly_done(&status));
+        assert_eq!(message(&status).reason, "the user is added, but the rest failed: no such user");
+        assert_eq!(message(&status).advice.map(|advice| advice.action), Some(Action::ListUsers));
+        assert_eq!(after("the user is added", &Status::deadline_exceeded("")).code(), Code::DeadlineExceeded);
+    }
 }

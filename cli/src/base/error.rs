@@ -62,6 +62,8 @@ pub(crate) enum CliError {
     TimedOut { what: String, effect: Effect, limit: Duration },
     #[error("{what} failed: {}", answer(.what, .status))]
     Rejected { what: String, status: Status },
+    #[error("the command stopped after some of its changes: {0}")]
+    PartlyDone(Box<CliError>),
     #[error("{what}: the response is missing {lacks}; check that radioctl and autoradio-node have the same version")]
     Incomplete { what: String, lacks: &'static str },
     #[error("{path}: {reason}")]
@@ -131,7 +133,11 @@ impl CliError {
 
     /// The field and the advice of a node's rejection.
     pub(crate) fn details(&self) -> Message {
-        if let Self::Rejected { status, .. } = self { failure::message(status) } else { Message::default() }
+        match self {
+            Self::Rejected { status, .. } => failure::message(status),
+            Self::PartlyDone(error) => error.details(),
+            _ => Message::default(),
+        }
     }
 
     /// The exit code for this error.
@@ -148,6 +154,7 @@ impl CliError {
             Self::Send(SendError::NoMount(_)) | Self::Download(DownloadError::Empty) => Exit::NotFound,
             Self::Send(SendError::InUse) => Exit::Conflict,
             Self::NotConfirmed(_)
+            | Self::PartlyDone(_)
             | Self::Send(_)
             | Self::Download(_)
             | Self::Listen { .. }

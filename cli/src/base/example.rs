@@ -185,5 +185,6 @@ pub(crate) fn session(output: Output) -> Session {
         output,
         style: OutputStyle::default(),
         one_line: false,
+        has_changed: std::sync::Arc::default(),
     }
 }

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::render;
 use crate::base::{
+    calendar::Calendar,
     error::{CliError, Effect},
     exit::Exit,
     options::{Clear, Options},
@@ -98,9 +99,10 @@ impl Session {
                 let (what, request) =
                     (format!("download run {download}"), DownloadRequest { download: download.clone() });
                 let call = async |mut downloads: Downloads| downloads.run_download(request).await;
+                let (_, calendar) = self.calendar(&what).await?;
                 let reply = self.with_check_time().call(&what, Effect::Changes, call).await?;
                 let has_failed = reply.download.as_ref().is_some_and(|download| !download.error.is_empty());
-                let outcome = self.checked_download(what, reply).await?;
+                let outcome = self.checked_download(what, reply, &calendar)?;
                 Ok(Outcome { exit: if has_failed { Exit::Failed } else { Exit::Ok }, ..outcome })
             }
             DownloadCommand::Delete { download, .. } => {
@@ -121,16 +123,21 @@ impl Session {
 
     async fn put_download(&self, what: String, request: PutDownloadRequest) -> Result<Outcome, CliError> {
         let call = async |mut downloads: Downloads| downloads.put_download(request).await;
+        let (_, calendar) = self.calendar(&what).await?;
         let reply = self.with_check_time().call(&what, Effect::Changes, call).await?;
-        self.checked_download(what, reply).await
+        self.checked_download(what, reply, &calendar)
     }
 
-    async fn checked_download(&self, what: String, reply: PutDownloadReply) -> Result<Outcome, CliError> {
+    fn checked_download(
+        &self,
+        what: String,
+        reply: PutDownloadReply,
+        calendar: &Calendar,
+    ) -> Result<Outcome, CliError> {
         let PutDownloadReply { download, warnings } = reply;
-        let (_, calendar) = self.calendar(&what).await?;
         let download = download.ok_or(CliError::Incomplete { what, lacks: "the download" })?;
         self.warn(&warnings)?;
         let to_json = || json!({"download": download, "warnings": warnings});
-        Ok(self.format_outcome(|| render::download(&download, &calendar), to_json))
+        Ok(self.format_outcome(|| render::download(&download, calendar), to_json))
     }
 }

@@ -81,8 +81,10 @@ impl Session {
                 option = "--cover";
             }
             let request = PutFileRequest { name: name.into(), upload, offset_bytes, total_bytes, data: data.into() };
+            // Only the last chunk stores the file.
+            let effect = if offset_bytes + CHUNK_BYTES < total_bytes { Effect::Reads } else { Effect::Changes };
             upload = self
-                .await_response(&what, Effect::Changes, Instant::now() + self.timeout, admin.put_file(request))
+                .await_response(&what, effect, Instant::now() + self.timeout, admin.put_file(request))
                 .await?
                 .upload;
         }

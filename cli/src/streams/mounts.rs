@@ -11,7 +11,7 @@ use crate::{
     base::{
         error::{CliError, Effect},
         options::{self, Settings, TranscodeArgs},
-        output::json::Deletion,
+        output::{json::Deletion, print},
         session::{Admin, Outcome, Session, check_supported},
     },
     undo::Purge,
@@ -133,8 +133,13 @@ impl Session {
         let what = format!("create-mount {name}");
         let call = async |mut admin: Admin| admin.create_mount(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
-        reply.mount.iter().try_for_each(|mount| check_stored(&what, &settings, mount))?;
-        self.with_password(&what, reply, render::created)
+        let checked = reply.mount.iter().try_for_each(|mount| check_stored(&what, &settings, mount));
+        let outcome = self.with_password(&what, reply, render::created)?;
+        // The password cannot be read again.
+        if checked.is_err() {
+            print(&outcome.text)?;
+        }
+        checked.map(|()| outcome)
     }
 
     async fn edit_mount(

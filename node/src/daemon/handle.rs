@@ -50,6 +50,9 @@ pub enum SetupError {
     /// The node did not start.
     #[error(transparent)]
     Start(#[from] StartError),
+    /// A restore or a recovery has stored a new cluster, whose node did not start.
+    #[error(transparent)]
+    Made(StartError),
     /// The node started but has not finished joining. It keeps trying.
     #[error(
         "the node is running but not ready after {limit:?}: {what}. The node keeps retrying; run radioctl status \
@@ -280,11 +283,15 @@ impl Daemon {
     }
 
     async fn start_made(&self) -> Result<(), SetupError> {
-        self.start(Start::Existing).await?;
-        match self.inner.context.value() {
-            Ok(context) => settled(&context, false).await,
-            Err(_) => Err(StartError::Stopped.into()),
-        }
+        let started = async {
+            self.start(Start::Existing).await?;
+            let context = self.inner.context.value().map_err(|_| StartError::Stopped)?;
+            settled(&context, false).await
+        };
+        started.await.map_err(|error| match error {
+            SetupError::Start(error) => SetupError::Made(error),
+            other => other,
+        })
     }
 
     /// Tracks the tasks that the daemon waits for when it stops.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use autoradio_admin::{NewCluster, Recovery};
 use autoradio_machine::{Command, Machine};
+use autoradio_proto::failure;
 use tonic::Status;
 
 use super::{Daemon, SetupError, StartError};
@@ -30,6 +31,7 @@ impl Recovery for RecoveryHandle {
 fn status(error: &SetupError) -> Status {
     match error {
         SetupError::NotSettled { .. } => Status::deadline_exceeded(error.to_string()),
+        SetupError::Made(error) => failure::after("the new cluster is stored", &Status::unknown(error.to_string())),
         SetupError::Start(_) => Status::failed_precondition(error.to_string()),
     }
 }

@@ -11,13 +11,17 @@ pub(crate) mod tls;
 use std::{
     io::{self, Write},
     pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use autoradio_proto::admin::{admin_client::AdminClient, ops_client::OpsClient};
 use autoradio_text::sanitize;
 use tokio::time::{Instant, timeout_at};
-use tonic::{Response, Status, service::interceptor::InterceptedService, transport::Channel};
+use tonic::{Code, Response, Status, service::interceptor::InterceptedService, transport::Channel};
 
 use self::{
     connect::Target,
@@ -57,6 +61,8 @@ pub(crate) struct Session {
     pub(crate) style: OutputStyle,
     /// Print each JSON document on a single line, as `status --watch` needs.
     pub(crate) one_line: bool,
+    /// Whether a call of this command has changed something.
+    pub(crate) has_changed: Arc<AtomicBool>,
 }
 
 impl Session {
@@ -85,6 +91,17 @@ impl Session {
     /// Writes notes to standard error, so that standard output holds only the secret.
     pub(crate) fn explain(&self, notes: &str) -> Result<(), CliError> {
         if self.output == Output::Json { Ok(()) } else { write!(io::stderr(), "{notes}").map_err(CliError::Output) }
+    }
+
+    /// The error that ends this command. Scripts take a refusal to mean that nothing has changed, so it must not be
+    /// one after a change.
+    pub(crate) fn final_error(&self, error: CliError) -> CliError {
+        let is_explained = matches!(&error, CliError::Rejected { status, .. } if status.code() == Code::Unknown);
+        if self.has_changed.load(Ordering::Relaxed) && !is_explained && error.exit() != Exit::TimedOut {
+            CliError::PartlyDone(Box::new(error))
+        } else {
+            error
+        }
     }
 
     /// This session with a timeout of at least [`SLOW_COMMAND_TIMEOUT`].
@@ -152,7 +169,10 @@ impl Session {
         call: Rpc<'_, T>,
     ) -> Result<T, CliError> {
         match timeout_at(deadline, call).await {
-            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Ok(response)) => {
+                self.has_changed.fetch_or(effect == Effect::Changes, Ordering::Relaxed);
+                Ok(response.into_inner())
+            }
             Ok(Err(status)) => Err(rpc_error(what.into(), effect, status)),
             Err(_) => Err(CliError::TimedOut { what: what.into(), effect, limit: self.timeout }),
         }
@@ -227,7 +247,7 @@ pub(crate) fn check_supported<M: autoradio_settings::Settings>(
 ) -> Result<(), CliError> {
     let Some(name) = stored.and_then(|stored| options::first_missing(sent, stored)) else { return Ok(()) };
     let reason = format!("the {kind} was saved without --{name}, which this node does not support; upgrade all nodes");
-    Err(CliError::Rejected { what: what.into(), status: Status::failed_precondition(reason) })
+    Err(CliError::Rejected { what: what.into(), status: Status::unknown(reason) })
 }
 
 #[cfg(test)]
@@ -235,6 +255,21 @@ mod tests {
     use std::error::Error;
 
     use super::*;
+
+    #[tokio::test]
+    async fn refusal_after_a_change_says_so_and_loses_its_exit_code() {
+        let session = crate::base::example::session(Output::Table);
+        let refusal = || CliError::Rejected { what: "ban add".into(), status: Status::unavailable("no majority") };
+        let respond = |effect| session.await_response("", effect, Instant::now(), async { Ok(Response::new(())) });
+
+        respond(Effect::Reads).await.unwrap();
+        assert_eq!(session.final_error(refusal()).exit(), Exit::NoMajority);
+
+        respond(Effect::Changes).await.unwrap();
+        let error = session.slow().final_error(refusal());
+        assert_eq!(error.exit(), Exit::Failed);
+        assert_eq!(error.to_string(), "the command stopped after some of its changes: ban add failed: no majority");
+    }
 
     #[test]
     fn lost_connection_is_distinguished_from_rejection() {

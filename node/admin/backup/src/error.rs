@@ -3,6 +3,7 @@
 use autoradio_cluster::raft::RaftError;
 use autoradio_files::DataError;
 use autoradio_machine::Refusal;
+use autoradio_proto::failure;
 use autoradio_text::Message;
 use tokio::task::JoinError;
 use tonic::Status;
@@ -39,6 +40,15 @@ pub enum BackupError {
 }
 
 impl BackupError {
+    /// This error, of a step that came after the change `done`.
+    pub(crate) fn after(self, done: &str) -> Self {
+        let status = match self {
+            Self::Write(status) => status,
+            other => Status::unknown(other.to_string()),
+        };
+        Self::Write(failure::after(done, &status))
+    }
+
     pub(crate) fn invalid(message: impl Into<Message>) -> Self {
         Self::Invalid(Box::new(message.into()))
     }

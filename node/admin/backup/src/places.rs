@@ -91,9 +91,11 @@ pub fn reset_place<'a>(context: &'a Context, location: &'a str) -> BoxFuture<'a,
                 "this cluster knows of no backup in {location}, so a run can start there"
             )));
         }
+        // In this order, the command can be repeated if the second step fails.
+        LastBackup::forget(&context.raft, location).await?;
         BackupPlaces(others).store(&context.raft).await?;
         tracing::warn!(place = location, "an administrator has accepted that a place has lost its backup");
-        Ok(LastBackup::forget(&context.raft, location).await?)
+        Ok(())
     })
 }
 

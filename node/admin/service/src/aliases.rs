@@ -7,10 +7,13 @@ mod tests;
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{Catalog, Compare, DeleteRequest, Op, PutRequest, Revision, TxnRequest};
 use autoradio_placement::ClusterView;
-use autoradio_proto::admin::{
-    AliasInfo, AliasList, DeleteAliasesRequest, EditAliasRequest, ListAliasesRequest, PutAliasesReply,
-    PutAliasesRequest,
-    aliases_server::{Aliases, AliasesServer},
+use autoradio_proto::{
+    admin::{
+        AliasInfo, AliasList, DeleteAliasesRequest, EditAliasRequest, ListAliasesRequest, PutAliasesReply,
+        PutAliasesRequest,
+        aliases_server::{Aliases, AliasesServer},
+    },
+    failure,
 };
 use tonic::{Request, Response, Status};
 
@@ -79,8 +82,13 @@ async fn change(
     // Thousands of aliases would delay audio on an async worker.
     let planned = tokio::task::spawn_blocking(move || plan(&view)).await;
     let steps = planned.map_err(|error| Status::internal(error.to_string()))??;
+    let mut done = 0;
     for batch in batches(&steps) {
-        write(context, caller, catalog.revision, batch).await?;
+        match write(context, caller, catalog.revision, batch).await {
+            Ok(()) => done += batch.iter().filter(|step| step.is_change()).count(),
+            Err(status) if done > 0 => return Err(failure::after(&format!("{done} aliases are changed"), &status)),
+            Err(status) => return Err(status),
+        }
     }
     Ok((catalog, steps))
 }

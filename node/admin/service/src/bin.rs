@@ -179,16 +179,25 @@ impl Chosen {
 }
 
 async fn remove(context: &Context, asker: &Requester, ids: BTreeSet<BinId>) -> Result<(), Status> {
-    let (raft, ids, mut conflicts) = (&context.raft, Arc::new(ids), 0);
+    let (raft, ids, mut has_removed) = (&context.raft, Arc::new(ids), false);
     let from_ms = context.clock.now_ms();
-    while conflicts < mounts::ATTEMPTS_MAX {
-        let (catalog, ids) = (mounts::current(raft).await?, ids.clone());
-        let Some(write) = compute(move || Ok(next_removal(&catalog, &ids, from_ms))).await? else { return Ok(()) };
-        let proposed =
-            raft.propose_as(asker, Command::Bin(Box::new(write))).await.map_err(|error| from_raft(&error))?;
-        conflicts += usize::from(!matches!(proposed.response, Applied::Txn { succeeded: true, .. }));
+    let removed = async {
+        let mut conflicts = 0;
+        while conflicts < mounts::ATTEMPTS_MAX {
+            let (catalog, ids) = (mounts::current(raft).await?, ids.clone());
+            let Some(write) = compute(move || Ok(next_removal(&catalog, &ids, from_ms))).await? else { return Ok(()) };
+            let proposed = raft.propose_as(asker, Command::Bin(Box::new(write))).await;
+            match proposed.map_err(|error| from_raft(&error))?.response {
+                Applied::Txn { succeeded: true, .. } => has_removed = true,
+                _ => conflicts += 1,
+            }
+        }
+        Err(mounts::conflict("the bin"))
+    };
+    match removed.await {
+        Err(status) if has_removed => Err(failure::after("some items are removed from the bin", &status)),
+        result => result,
     }
-    Err(mounts::conflict("the bin"))
 }
 
 #[tonic::async_trait]
@@ -217,7 +226,8 @@ impl Bin for AdminService {
         let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };
         let writer = restore_writer(&context.raft, &asker);
         (chosen.items, _) = items::restore(&context.backup, writer, restoration).await.map_err(from_backup)?;
-        Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await?;
+        let noted = Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await;
+        noted.map_err(|status| if is_dry_run { status } else { failure::after("the items are restored", &status) })?;
         for item in chosen.items.iter_mut().filter(|item| item.state == State::Present) {
             item.end(State::Skipped, "it exists again");
         }

@@ -84,10 +84,12 @@ pub(crate) async fn apply_action(context: &Context, mount: &MountName, action: &
     if unreachable.is_empty() || (matches!(action, Action::Kill(_)) && affected > 0) {
         return Ok(affected);
     }
-    Err(Status::unavailable(format!(
-        "the command was applied to {affected} listeners, but {} did not respond; try again",
-        unreachable.join(", ")
-    )))
+    let status = Status::unavailable(format!("{} did not respond; try again", unreachable.join(", ")));
+    Err(if affected == 0 {
+        status
+    } else {
+        failure::after(&format!("the command was applied to {affected} listeners"), &status)
+    })
 }
 
 /// Returns each response with the name of its node, and the names of the nodes that did not respond.

@@ -5,9 +5,7 @@ pub(crate) mod edit;
 use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_downloads::DownloadError;
 use autoradio_downloads::Scope;
-use autoradio_library::LibraryError;
 use autoradio_machine::{Catalog, MountName, UniqueId, library::Download};
 use autoradio_proto::{
     admin::{
@@ -23,7 +21,7 @@ use tonic::{Request, Response, Status};
 
 use crate::{
     context::{Context, NodeHandle},
-    error::{from_raft, from_refusal, no_mount},
+    error::{from_refusal, no_mount},
     if_match::IfMatch,
     library::{Visible, change},
     mounts,
@@ -127,7 +125,8 @@ impl Call {
             Ok((edit::write(catalog, id, Some(&after)), replaces_track))
         };
         let replaces_track = change(&self.context, &self.asker, build).await?;
-        let mut reply = self.check(id, Scope::Changes).await?;
+        let checked = self.check(id, Scope::Changes).await;
+        let mut reply = checked.map_err(|status| failure::after("the download is saved", &status))?;
         if replaces_track {
             reply.warnings.push("the library already had a track at this path; fetched files replace its audio".into());
         }
@@ -144,9 +143,6 @@ impl Call {
         let warning = match outcome {
             Err(_) => Some(format!("the check is taking long, and continues{}", Action::ListDownloads)),
             Ok(Err(error)) => {
-                if let DownloadError::Library(LibraryError::Raft(error)) = &*error {
-                    return Err(from_raft(error));
-                }
                 download.error = redact::urls_in(&error.to_string());
                 Some(format!("the check failed, and will be repeated: {}", download.error))
             }

@@ -17,12 +17,15 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
     }
     let code = match error {
         RaftError::Consensus(ConsensusError::Refused(refusal)) => refusal_code(refusal),
-        RaftError::Consensus(ConsensusError::Timeout(_)) | RaftError::LeaderReplaced => Code::DeadlineExceeded,
+        // These are no refusals: a proposal may be in the log already.
+        RaftError::Consensus(ConsensusError::Timeout(_) | ConsensusError::Stopped(_))
+        | RaftError::LeaderReplaced
+        | RaftError::Forward { .. } => Code::DeadlineExceeded,
         RaftError::Consensus(ConsensusError::TooLarge { .. }) => Code::InvalidArgument,
         RaftError::Consensus(ConsensusError::NoSpace(_)) => Code::ResourceExhausted,
         RaftError::Consensus(ConsensusError::Membership(_)) => Code::FailedPrecondition,
         RaftError::Busy | RaftError::Throttled(_) => Code::ResourceExhausted,
-        RaftError::Consensus(_) | RaftError::NoLeader | RaftError::Forward { .. } => Code::Unavailable,
+        RaftError::Consensus(_) | RaftError::NoLeader => Code::Unavailable,
     };
     let hint = match code {
         Code::Unavailable => format!("; try again when a majority is reachable{}", Action::ShowStatus),

@@ -2,6 +2,7 @@
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, Mount, MountName};
+use autoradio_proto::failure;
 use tonic::Status;
 
 use crate::{error::from_refusal, mounts, visibility::VisibleMounts};
@@ -30,7 +31,8 @@ pub(crate) async fn renew(raft: &RaftHandle, asker: &Requester, name: &MountName
             stored.fallback.clone_from(fallback);
             Ok(())
         };
-        mounts::change(raft, asker, name, set).await?;
+        let changed = mounts::change(raft, asker, name, set).await;
+        changed.map_err(|status| failure::after(&format!("{name} is saved without some of its fallbacks"), &status))?;
     }
     Ok(())
 }

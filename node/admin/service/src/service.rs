@@ -259,7 +259,8 @@ impl Admin for AdminService {
         let update = MemberUpdate { id, drained: Some(request.drained), ..MemberUpdate::default() };
         context.raft.propose_as(&asker, Command::MemberUpdate(update)).await.map_err(|error| from_raft(&error))?;
         if !request.drained {
-            operations::cancel_removal(&context.raft, id).await.map_err(|error| from_raft(&error))?;
+            let cancelled = operations::cancel_removal(&context.raft, id).await;
+            cancelled.map_err(|error| failure::after("the node is back in service", &from_raft(&error)))?;
         }
         Ok(Response::new(SetDrainedReply {}))
     }

@@ -13,7 +13,7 @@ use autoradio_proto::{
     },
     failure,
 };
-use autoradio_text::{Action, InvalidValue, invalid};
+use autoradio_text::{Action, InvalidValue, advise, invalid};
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -187,10 +187,8 @@ async fn lock_out(
     }
     let remove = Command::Login(LoginCommand::Remove(tokens.into_iter().collect()));
     raft.propose_as(&Requester::trusted(caller, "with the user's access"), remove).await.map(drop).map_err(|error| {
-        let next = Action::RevokeApiToken;
-        Status::aborted(format!(
-            "the user is locked out, but their API tokens may still work ({error}); revoke them{next}"
-        ))
+        let rest = advise!(Action::RevokeApiToken, "their API tokens may still work ({error}); revoke them");
+        failure::after("the user's old password no longer works", &failure::conflict(rest))
     })
 }
 

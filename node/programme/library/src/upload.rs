@@ -241,7 +241,10 @@ impl Library {
         // After any other error, the next attempt needs no new upload.
         if matches!(result, Ok(_) | Err(LibraryError::Invalid(_) | LibraryError::Stopped(_) | LibraryError::Limit(_))) {
             let folder = shared.partial_files.clone();
-            shared.files.on_disk(move |_| folder.delete(&name)).await?;
+            // The result stands. A file that is left behind expires.
+            if let Err(error) = shared.files.on_disk(move |_| folder.delete(&name)).await {
+                tracing::warn!(%error, "cannot delete a finished upload");
+            }
         }
         result
     }

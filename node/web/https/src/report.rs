@@ -93,10 +93,7 @@ impl Context {
         let value = serde_json::to_vec(&RenewalRequest { version: REQUEST_VERSION, skips_check })
             .map_err(|error| not_ready(&error.to_string()))?;
         let put = PutRequest { key: REQUEST_KEY.into(), value: value.into(), ..PutRequest::default() };
-        self.raft.propose_as(requester, Command::Put(put)).await?;
-        self.raft.barrier().await?;
-        let request = state_store::request(&self.raft);
-        request.map(|(id, _)| id).ok_or_else(|| not_ready("another client deleted the request; try again"))
+        Ok(self.raft.propose_as(requester, Command::Put(put)).await?.revision)
     }
 
     /// The reason why the cluster cannot use ACME at all, if there is one.

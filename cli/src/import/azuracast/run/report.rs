@@ -107,6 +107,7 @@ impl Import<'_> {
     pub(super) fn outcome(&self, error: Option<CliError>) -> Outcome {
         let (Report { changes, unchanged, bans, settings, mut left_out, refused, files }, notes) =
             (self.report.take(), self.notes.take());
+        let error = error.map(|error| self.session.final_error(error));
         let exit = match error.as_ref().map(CliError::exit) {
             None => Exit::Ok,
             Some(Exit::Usage) => Exit::Failed,

@@ -135,6 +135,7 @@ impl Station {
             output: Output::Json,
             style: OutputStyle::default(),
             one_line: false,
+            has_changed: std::sync::Arc::default(),
         };
         let station = Self { root, state, session };
         files.iter().for_each(|file| station.write(file, file));

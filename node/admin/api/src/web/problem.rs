@@ -132,7 +132,8 @@ impl From<Status> for Problem {
             Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
             Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(http_status, failure::message(&status))
+        let problem = Self::new(http_status, failure::message(&status));
+        if failure::is_partly_done(&status) { problem.with_code("partly_done") } else { problem }
     }
 }
 

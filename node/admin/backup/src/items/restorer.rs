@@ -62,10 +62,14 @@ pub fn restore(
             copy,
             saved_library: saved.as_ref().map(|saved| saved.catalog().library),
             index: RefCell::default(),
+            has_written: false,
         };
         // A library has up to 200,000 tracks, which would hold up the runtime's thread.
-        let work =
-            spawn_blocking(move || restorer.run(&mut items, saved.as_deref()).map(|()| (items, restorer.catalog())));
+        let work = spawn_blocking(move || match restorer.run(&mut items, saved.as_deref()) {
+            Ok(()) => Ok((items, restorer.catalog())),
+            Err(error) if restorer.has_written => Err(error.after("some items are restored")),
+            Err(error) => Err(error),
+        });
         work.await?
     })
 }
@@ -79,6 +83,7 @@ struct Restorer {
     /// The library of the backup.
     saved_library: Option<Library>,
     index: RefCell<TrackIndex>,
+    has_written: bool,
 }
 
 fn pending<'a>(items: &'a mut [Candidate], kinds: &[Kind]) -> Vec<&'a mut Candidate> {
@@ -142,7 +147,9 @@ impl Restorer {
             None => self.runtime.block_on(self.writer.propose(command)),
             Some(copy) => self.writer.apply_to_copy(copy, &command),
         };
-        Ok(!matches!(response.map_err(BackupError::Write)?, Response::Txn { succeeded: false, .. }))
+        let is_applied = !matches!(response.map_err(BackupError::Write)?, Response::Txn { succeeded: false, .. });
+        self.has_written |= is_applied && self.copy.is_none();
+        Ok(is_applied)
     }
 
     /// Plans a command for some items and applies it, again if another write came first. Then gives them their results.

@@ -88,9 +88,15 @@ async fn restore(
         progress.begin("starting the new cluster".into());
         new_cluster = Some(create_cluster(daemon, state).await?);
     }
-    let context = node.context()?.backup;
-    let result = restore.fill_cluster(&context, restore_writer(&context.raft, asker)).await.map_err(from_backup)?;
-    Ok(TransferResult { new_cluster, ..result })
+    let filled = async {
+        let context = node.context()?.backup;
+        restore.fill_cluster(&context, restore_writer(&context.raft, asker)).await.map_err(from_backup)
+    };
+    match filled.await {
+        Ok(result) => Ok(TransferResult { new_cluster, ..result }),
+        Err(status) if new_cluster.is_some() => Err(failure::after("the new cluster is running", &status)),
+        Err(status) => Err(status),
+    }
 }
 
 pub(crate) fn transfer(

@@ -79,7 +79,10 @@ async fn apply(
     while done < plan.targets.len() {
         let (edit, plan, owner) = (edit.clone(), plan.clone(), owner.clone());
         let step = move |visible: &Visible| edit.step(&visible.catalog, owner.as_ref(), &plan.targets[done..]);
-        done += change(context, asker, step).await?;
+        done += match change(context, asker, step).await {
+            Err(status) if done > 0 => return Err(failure::after(&format!("{done} tracks are changed"), &status)),
+            changed => changed?,
+        };
     }
     Ok((ids, plan))
 }

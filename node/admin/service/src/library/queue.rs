@@ -61,5 +61,5 @@ pub(super) async fn edit(
         Ok((LibraryWrite::new(Some(mount.clone()), catalog.revision).queue(&mount, Some(&edits)), ()))
     };
     change(context, asker, build).await?;
-    Ok(get(context, &name).await?.reply)
+    Ok(get(context, &name).await.map_err(|status| failure::after("the queue is changed", &status))?.reply)
 }

@@ -62,16 +62,26 @@ pub(crate) async fn add(
             }
         }
     }
-    for _ in 0..ATTEMPTS_MAX {
-        if prepared.is_empty() || store(raft, caller, &catalog, mount, &prepared).await? {
-            reply.added = prepared.into_iter().map(|prepared| prepared.added).collect();
-            return Ok(reply);
+    let is_open = |catalog: &Catalog| catalog.mounts.get(mount).is_some_and(|settings| !settings.require_account);
+    let was_open = is_open(&catalog);
+    let stored = async {
+        for _ in 0..ATTEMPTS_MAX {
+            if prepared.is_empty() || store(raft, caller, &catalog, mount, &prepared).await? {
+                reply.added = prepared.into_iter().map(|prepared| prepared.added).collect();
+                return Ok(reply);
+            }
+            catalog = catalog_with(raft, mount).await?;
+            let exists = |it: &mut Prepared| !replace && catalog.account(mount, &it.added.name).is_some();
+            reply.existing.extend(prepared.extract_if(.., exists).map(|it| it.added.name));
         }
-        catalog = catalog_with(raft, mount).await?;
-        let exists = |it: &mut Prepared| !replace && catalog.account(mount, &it.added.name).is_some();
-        reply.existing.extend(prepared.extract_if(.., exists).map(|it| it.added.name));
+        Err(conflict("listener accounts"))
+    };
+    match stored.await {
+        Err(status) if was_open && !raft.with_catalog(is_open) => {
+            Err(failure::after(&format!("{mount} now requires an account"), &status))
+        }
+        result => result,
     }
-    Err(conflict("listener accounts"))
 }
 
 /// Turns on the mount's `require_account`, then writes the accounts. Returns false if a concurrent change conflicted.

@@ -101,7 +101,8 @@ async fn choose_and_log_in(
         Subject::UserLink(_) | Subject::OwnerLink(_) => None,
     };
     let Some(hash) = chosen else { return Ok(None) };
-    sessions::start(raft, subject, Proof::Password(SecretHash::of(&hash)), from).await
+    let started = sessions::start(raft, subject, Proof::Password(SecretHash::of(&hash)), from).await;
+    started.map_err(|status| failure::after("the new password is set", &status))
 }
 
 pub(super) fn changed_meanwhile() -> Status {

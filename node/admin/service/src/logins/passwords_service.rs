@@ -7,10 +7,13 @@ use autoradio_machine::{
     Access, AuthRefusal, Command, Machine, Refusal,
     login::{DjInvitation, Grant, Invitation, LoginCommand, Proof, SecretHash},
 };
-use autoradio_proto::admin::{
-    DjReply, InvitationInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, ListInvitationsReply,
-    ListInvitationsRequest, ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest,
-    passwords_server::Passwords,
+use autoradio_proto::{
+    admin::{
+        DjReply, InvitationInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, ListInvitationsReply,
+        ListInvitationsRequest, ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest,
+        passwords_server::Passwords,
+    },
+    failure,
 };
 use tonic::{Request, Response, Status};
 
@@ -62,15 +65,19 @@ impl Passwords for AdminService {
         let context = self.for_owner(&caller).await?;
         mounts::current(&context.raft).await?;
         let console = console_url::choose(&context).await?;
-        if role.is_empty() && prefix.is_empty() {
-            context.raft.read(|machine| password_hash(machine, &name))?;
-        } else {
+        let is_new = !role.is_empty() || !prefix.is_empty();
+        if is_new {
             // Nobody learns the generated password, so the link is the only way in.
             users::add(&context, &caller, &name, &role, &prefix).await?;
+        } else {
+            context.raft.read(|machine| password_hash(machine, &name))?;
         }
         let command =
             |hash, expires_ms| LoginCommand::Invite { hash, invitation: Invitation { user: name.clone(), expires_ms } };
-        invite(&context.raft, &caller, console, &name, command).await.map(Response::new)
+        match invite(&context.raft, &caller, console, &name, command).await {
+            Err(status) if is_new => Err(failure::after(&format!("the user {name} is added"), &status)),
+            invited => invited.map(Response::new),
+        }
     }
 
     async fn invite_dj(&self, request: Request<InviteDjRequest>) -> Result<Response<InviteUserReply>, Status> {

@@ -27,7 +27,10 @@ pub(super) async fn serve(call: &PanelRequest) -> Page {
     }
     if !is_listed(catalog, &mount) {
         // Without a login, a hidden or protected mount gets the same response as a mount that does not exist.
-        let hide = |status: Status| if status.code() == Code::Unavailable { status } else { no_mount() };
+        let hide = |status: Status| match status.code() {
+            Code::Unavailable | Code::DeadlineExceeded => status,
+            _ => no_mount(),
+        };
         login(call, Some(&mount)).await.map_err(hide)?;
     }
     let station = call.station(&mount)?;
