@@ -135,7 +135,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Console
         | Command::Cluster { command: ClusterCommand::Show | ClusterCommand::Set { .. } }
         | Command::Cluster { command: ClusterCommand::Unset { .. } | ClusterCommand::Secure { .. } }
-        | Command::Node(NodeCommand::List)
+        | Command::Node(NodeCommand::List | NodeCommand::RestartNow | NodeCommand::Find { .. })
         | Command::User { command: UserCommand::Add { .. } | UserCommand::Edit { .. } | UserCommand::List }
         | Command::User { command: UserCommand::Invite { .. } | UserCommand::SetPassword { .. } }
         | Command::Status(_)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_admin::{NoNode, NodeHandle};
+use autoradio_admin::{NoNode, NodeHandle, RestartState};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
 use autoradio_downloads::Downloads;
 use autoradio_etcd::WatchHub;
@@ -63,6 +63,8 @@ pub struct Context {
     /// Current mistakes in this node's configuration. They are separate from other problems, because public pages must
     /// not show them.
     pub config_mistakes: Problems,
+    /// What keeps this node from restarting.
+    pub restart: RestartState,
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
@@ -129,6 +131,7 @@ impl Context {
             public,
             problems,
             config_mistakes,
+            restart: RestartState::default(),
             metrics,
             stop,
             tasks,
@@ -166,6 +169,7 @@ impl Context {
             downloads: self.downloads.clone(),
             data: self.data.clone(),
             backup: self.backup(),
+            restart: self.restart.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
             stop: self.stop.clone(),

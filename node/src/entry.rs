@@ -20,7 +20,7 @@ use crate::{
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The exit code for a wrong command line.
-const USAGE_ERROR: u8 = 2;
+pub(crate) const USAGE_ERROR: u8 = 2;
 
 /// Runs `autoradio-node` and returns its exit code.
 pub fn main() -> ExitCode {

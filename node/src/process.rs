@@ -93,6 +93,7 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
             crate::generate::write(&dir)?;
             return Ok(ExitCode::SUCCESS);
         }
+        CliCommand::CheckConfig { file, options } => return Ok(check_config(file.as_deref(), options)),
         CliCommand::Demo { seconds } => {
             autoradio_demo::run::<crate::demo::InProcessNode>(seconds).await?;
             return Ok(ExitCode::SUCCESS);
@@ -144,6 +145,20 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
     }
     service::report_mistakes(&daemon);
     run_until_stopped(daemon, signals, shutdown).await
+}
+
+fn check_config(file: Option<&Path>, options: Vec<String>) -> ExitCode {
+    match crate::config::check(file, options) {
+        Ok(notes) => {
+            notes.iter().for_each(log::print_error);
+            log::print_output(format_args!("the configuration is valid"));
+            ExitCode::SUCCESS
+        }
+        Err(mistakes) => {
+            mistakes.iter().for_each(log::print_error);
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Whether the node is already a cluster member, according to the running daemon or the data directory.

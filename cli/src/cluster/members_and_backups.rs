@@ -9,8 +9,9 @@ use std::{
 use autoradio_proto::{
     admin::StatusRequest,
     keep::{
-        BackupRequest, DeleteExpiredRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply,
-        RemoveNodeRequest, RestoreReply, keep_client::KeepClient, leave_output, recover_output,
+        BackupRequest, DeleteExpiredRequest, FindNodesRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest,
+        RemoveNodeReply, RemoveNodeRequest, RestartNowRequest, RestoreReply, keep_client::KeepClient, leave_output,
+        recover_output,
     },
 };
 use clap::Subcommand;
@@ -38,8 +39,9 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Timeout of `restore` and `raft recover`, which have to create and start a cluster.
 const CLUSTER_START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The time that `node remove` may take beyond the usual timeout, to look for data that has no other copy.
-const DATA_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that `node remove` may take beyond the usual timeout, to learn which nodes are down, and to look for data
+/// that has no other copy.
+const DATA_CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Timeout for transferring one chunk of a backup, or for the next progress report.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
@@ -69,6 +71,14 @@ pub(crate) enum NodeCommand {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+    },
+    /// Let this node restart now, although systemctl restart is waiting for another node
+    RestartNow,
+    /// Look for the other nodes at their new addresses, after all have moved at once
+    Find {
+        /// The new IP addresses or host names, in any order
+        #[arg(required = true, value_name = "ADDRESS")]
+        addresses: Vec<String>,
     },
 }
 
@@ -102,6 +112,23 @@ impl Session {
             NodeCommand::Leave { discard_data, .. } => {
                 let reply = self.leave(LeaveRequest { discard_data: *discard_data }).await?;
                 Ok(self.format_outcome(|| render::left(&reply), || json::NodeRemoval::from(reply.clone())))
+            }
+            NodeCommand::RestartNow => {
+                let call = async |mut keep: Keep| keep.restart_now(RestartNowRequest {}).await;
+                self.call_keep("node restart-now", self.timeout, call).await?;
+                Ok(self.format_outcome(
+                    || "This node restarts now.\n".into(),
+                    || serde_json::json!({ "restarting": true }),
+                ))
+            }
+            NodeCommand::Find { addresses } => {
+                let request = FindNodesRequest { addresses: addresses.clone() };
+                let call = async |mut keep: Keep| keep.find_nodes(request).await;
+                let reply = self.call_keep("node find", self.slow().timeout, call).await?;
+                let found =
+                    reply.found.iter().map(|it| serde_json::json!({ "name": it.name, "peer_url": it.peer_url }));
+                let to_json = || serde_json::json!({ "found": Vec::from_iter(found), "missing": reply.missing });
+                Ok(self.format_outcome(|| render::found(&reply), to_json))
             }
         }
     }

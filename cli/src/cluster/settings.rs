@@ -63,7 +63,8 @@ Settings:
   station-logo      logo on the public page: a URL, or file:NAME from put-file
   main-mount        mount that the public page lists first, and that the player plays by default
   insecure-logins   whether console logins and API tokens are accepted over plain HTTP
-  public-metrics    whether /metrics and /status.json need no login";
+  public-metrics    whether /metrics and /status.json need no login
+  trial             whether a restored cluster only reads the archive and the backups, and sends no alerts";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -182,6 +183,8 @@ impl Session {
                     return Some(format!("! {}.\n", self.style.wrap(&sanitize::line(problem), 2)));
                 } else if status.last_backup.is_some_and(|backup| backup.place == place) {
                     return Some("A complete backup is there.\n".into());
+                } else if status.problems.iter().any(|problem| problem.contains("is a trial")) {
+                    return Some("The first backup will be made when the trial ends.\n".into());
                 }
                 sleep(FIRST_BACKUP_POLL_INTERVAL).await;
             }

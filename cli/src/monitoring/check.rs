@@ -91,7 +91,7 @@ fn evaluate(reply: &StatusReply, mounts: &[String]) -> (State, String, String) {
         Exit::Down => State::Critical,
         _ => State::Warning,
     };
-    let up: Vec<_> = reply.nodes.iter().filter(|node| node.state != "silent").collect();
+    let up: Vec<_> = reply.nodes.iter().filter(|node| !matches!(node.state.as_str(), "silent" | "unknown")).collect();
     let listeners: u64 = up.iter().map(|node| u64::from(node.listeners)).sum();
     let (up, nodes) = (up.len(), reply.nodes.len());
     let (on_air, all) = (reply.mounts.iter().filter(|mount| is_on_air(mount)).count(), reply.mounts.len());

@@ -47,6 +47,14 @@ pub enum CliCommand {
         #[command(flatten)]
         options: Options,
     },
+    /// Check the configuration that run would use, and change nothing.
+    CheckConfig {
+        /// A file to check in place of /etc/autoradio/autoradio.toml, or of /etc/default/autoradio if it sets variables.
+        file: Option<PathBuf>,
+        /// Options of run, after --.
+        #[arg(last = true, value_name = "OPTION")]
+        options: Vec<String>,
+    },
     /// Run three nodes in one process on loopback addresses, with a stream to listen to.
     Demo {
         /// Exit after this many seconds and print the measurements.

@@ -12,10 +12,11 @@ use autoradio_text::file::{
 use super::variable_names::{self, Warning};
 
 /// Environment variable that replaces the default files with a colon-separated list of paths, or with `none`.
-const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
+pub(super) const OVERRIDE: &str = "AUTORADIO_ENVIRONMENT_FILES";
 
 /// The default environment files. The first file that sets a variable wins.
-const FILES: &str = "/etc/default/autoradio:/etc/default/etcd";
+pub(super) const OWN_FILE: &str = "/etc/default/autoradio";
+pub(super) const ETCD_FILE: &str = "/etc/default/etcd";
 
 /// Maximum size of a configuration file. A file with a few dozen options is far smaller.
 pub(super) const FILE_BYTES_MAX: u64 = 64 << 10;
@@ -43,7 +44,7 @@ impl EnvironmentFiles {
     /// Reads the default files, or those named by `AUTORADIO_ENVIRONMENT_FILES`. Missing files are skipped.
     #[must_use]
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let list = variable(OVERRIDE).unwrap_or_else(|| FILES.to_owned());
+        let list = variable(OVERRIDE).unwrap_or_else(|| format!("{OWN_FILE}:{ETCD_FILE}"));
         let mut all = Self::default();
         for path in list.split(':').filter(|path| !path.is_empty() && *path != "none") {
             match input::read_file(path, FILE_BYTES_MAX) {

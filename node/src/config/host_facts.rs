@@ -75,6 +75,15 @@ impl HostFacts {
     /// Queries the system before the node starts. May block for a few seconds on the resolver.
     #[must_use]
     pub fn gather(options: &Options) -> Self {
+        Self::query(options, true)
+    }
+
+    /// Like [`Self::gather`], but caches nothing in the data folder.
+    pub(super) fn inspect(options: &Options) -> Self {
+        Self::query(options, false)
+    }
+
+    fn query(options: &Options, may_write: bool) -> Self {
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         // With `--public-ip`, no DNS lookup is needed.
         let mut host_ips = if options.public_ip.is_empty() { look_up(&host_name) } else { Vec::new() };
@@ -82,7 +91,7 @@ impl HostFacts {
             ROUTE_PROBES.into_iter().filter_map(|to| route_to(to, options.interface.as_deref())).collect();
         if options.public_ip.is_empty() && route_ips.iter().any(|ip| is_private(*ip)) {
             // Look up the public addresses in DNS too, because behind NAT they are not on any local interface.
-            let public = public_addresses(&host_name, &host_ips, &options.data_dir);
+            let public = public_addresses(&host_name, &host_ips, &options.data_dir, may_write);
             host_ips.retain(|ip| is_private(*ip));
             host_ips.extend(public);
         }

@@ -29,7 +29,7 @@ pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
 /// Looks up the machine's public addresses in DNS. `/etc/hosts` is bypassed, because it maps the host name to 127.0.1.1
 /// on Debian and to the private address on cloud machines. If DNS returns nothing, as can happen during boot, the
 /// cached addresses are used.
-pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) -> Vec<IpAddr> {
+pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path, may_write: bool) -> Vec<IpAddr> {
     let public = |ips: &[IpAddr]| ips.iter().copied().filter(|ip| !is_private(*ip)).collect::<Vec<_>>();
     let found = if public(known).is_empty() { resolve_with_timeout(name, in_dns) } else { known.to_vec() };
     let before = read_cache(name, data_dir);
@@ -37,7 +37,8 @@ pub(super) fn public_addresses(name: &str, known: &[IpAddr], data_dir: &Path) ->
         return before;
     }
     let found = public(&found);
-    if found != before
+    if may_write
+        && found != before
         && let Err(error) = write_cache(name, &found, data_dir)
     {
         tracing::debug!(%error, "cannot cache the host name's addresses");
@@ -95,8 +96,8 @@ mod tests {
     fn a_name_that_has_no_answer_keeps_its_public_address() {
         let dir = tempfile::tempdir().unwrap();
         let known = ["10.0.0.2", "203.0.113.7"].map(|ip| ip.parse().unwrap());
-        assert_eq!(public_addresses("a.invalid", &known, dir.path()), known[1..]);
-        assert_eq!(public_addresses("a.invalid", &[], dir.path()), known[1..]);
-        assert!(public_addresses("b.invalid", &[], dir.path()).is_empty());
+        assert_eq!(public_addresses("a.invalid", &known, dir.path(), true), known[1..]);
+        assert_eq!(public_addresses("a.invalid", &[], dir.path(), true), known[1..]);
+        assert!(public_addresses("b.invalid", &[], dir.path(), true).is_empty());
     }
 }

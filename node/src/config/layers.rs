@@ -2,13 +2,18 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use autoradio_runtime::input;
+use autoradio_text::file::{
+    TextFile,
+    environment::{self, Quotes},
+};
 use clap::{Parser, error::ContextKind};
 
 use super::{
     Config, ConfigError, EnvironmentFiles, HostFacts,
     args::{Cli, CliCommand},
     environment::{takes_options, variables_of},
-    files::Entry,
+    files::{self, Entry},
     raft_timing, resolve,
     toml_file::{self, TomlFile},
     variable_names::{self, Warning},
@@ -63,7 +68,32 @@ impl Layers {
     /// # Errors
     /// `autoradio.toml` is unreadable or invalid.
     pub fn read_again(before: Option<Self>) -> Result<Self, String> {
-        let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        let sources =
+            Self::sources(std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect(), None)?;
+        Ok(before.filter(|before| before.sources == sources).unwrap_or_else(|| sources.merge()))
+    }
+
+    /// Reads what `run` would read with these options, with `file` in place of the installed file of its kind.
+    pub(super) fn read_for_check(file: Option<&Path>, options: Vec<String>) -> Result<Self, String> {
+        let typed = ["autoradio-node", "run"].map(String::from).into_iter().chain(options).collect();
+        Ok(Self::sources(typed, file.map(replacing).transpose()?)?.merge())
+    }
+
+    /// The node's configuration. It changes no file, and may block on the resolver.
+    pub(super) fn resolve(&self) -> Result<Config, String> {
+        let first_line = |error| {
+            self.explain_usage(&error).lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
+        };
+        match Cli::try_parse_from(&self.words).map_err(first_line)?.command {
+            CliCommand::Run(options) | CliCommand::Init(options) | CliCommand::Join { options, .. } => {
+                resolve(&options, &HostFacts::inspect(&options)).map_err(|error| self.explain(&error))
+            }
+            _ => Err("this command runs no node".into()),
+        }
+    }
+
+    /// `variable` overrides the process's environment.
+    fn sources(typed: Vec<String>, variable: Option<(&str, String)>) -> Result<Sources, String> {
         let (mut environment, mut unreadable) = (BTreeMap::new(), Vec::new());
         for (name, value) in std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value))) {
             match value.into_string() {
@@ -78,9 +108,10 @@ impl Layers {
                 "argument {number} is not valid UTF-8, so its invalid bytes are read as U+FFFD, even in a path; use a UTF-8 name"
             ))
         }));
+        environment.extend(variable.map(|(name, value)| (name.to_owned(), value)));
         let mut sources = Sources::of(typed, environment)?;
         sources.files.warnings.extend(unreadable);
-        Ok(before.filter(|before| before.sources == sources).unwrap_or_else(|| sources.merge()))
+        Ok(sources)
     }
 
     /// Returns an option's value if it was set in the environment or in a file.
@@ -170,14 +201,22 @@ impl Sources {
 /// # Errors
 /// The configuration is invalid.
 pub fn reload() -> Result<Config, String> {
-    let layers = Layers::read()?;
-    let cli = Cli::try_parse_from(&layers.words);
-    match cli.map_err(|error| layers.explain_usage(&error).lines().next().unwrap_or_default().to_owned())?.command {
-        CliCommand::Run(options) => {
-            resolve(&options, &HostFacts::gather(&options)).map_err(|error| layers.explain(&error))
-        }
-        _ => Err("only autoradio-node run can reload its configuration".into()),
-    }
+    Layers::read()?.resolve()
+}
+
+/// The variable that makes the daemon read `file`, with its value. Ansible's temporary files have no telling name, so
+/// the content decides: variables are in upper case, and the keys of `autoradio.toml` are not.
+fn replacing(file: &Path) -> Result<(&'static str, String), String> {
+    let bytes =
+        input::read_file(file, files::FILE_BYTES_MAX).map_err(|error| format!("{}: {error}", file.display()))?;
+    let text = TextFile::decode(&bytes);
+    let first = environment::parse(&text, Quotes::Anywhere).into_iter().flatten().next();
+    let path = file.to_string_lossy().into_owned();
+    Ok(match first.filter(|first| !first.name.contains(|letter: char| letter.is_lowercase())) {
+        Some(first) if first.name.starts_with("ETCD_") => (files::OVERRIDE, format!("{}:{path}", files::OWN_FILE)),
+        Some(_) => (files::OVERRIDE, format!("{path}:{}", files::ETCD_FILE)),
+        None => (OVERRIDE, path),
+    })
 }
 
 #[cfg(test)]

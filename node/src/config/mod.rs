@@ -2,6 +2,7 @@
 
 pub mod args;
 mod capacity;
+mod check;
 mod client_tls;
 mod environment;
 mod files;
@@ -23,6 +24,7 @@ mod urls;
 mod variable_names;
 
 pub use autoradio_runtime::child::ProgramMode;
+pub use check::{check, check_machine};
 pub use client_tls::ClientTls;
 pub use environment::with_environment;
 pub use files::EnvironmentFiles;
@@ -61,6 +63,8 @@ pub struct DetectedValues {
     pub device: Option<String>,
     /// Whether the bandwidth limit is a guess, because `--bwlimit` is not set and the network device reports no speed.
     pub bwlimit_is_guess: bool,
+    /// The machine's own addresses among those that the node uses.
+    pub local_ips: Vec<IpAddr>,
     /// Log notes that explain the detected defaults.
     pub notes: Vec<String>,
 }

@@ -100,6 +100,7 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
         detected: DetectedValues {
             device: facts.capacity.device.clone(),
             bwlimit_is_guess: facts.capacity.is_bandwidth_guessed(options),
+            local_ips: facts.local_ips.clone(),
             notes,
         },
         heartbeat: timing.heartbeat,

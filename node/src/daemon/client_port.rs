@@ -23,7 +23,7 @@ use axum::{
 };
 use tokio::net::TcpListener;
 
-use super::{StartError, cluster_tls, ports, process_metrics, start_wait};
+use super::{StartError, cluster_tls, ports, start_wait};
 use crate::{config::Config, context::Context, status};
 
 /// Serves clients on these listeners until the node stops.
@@ -114,7 +114,7 @@ async fn metrics(State(PageState { context, calls, by_label }): State<PageState>
     let (view, raft) = (context.view.now(), &context.raft);
     let mut etcds = etcd::metrics::registry(&context.etcd);
     calls.register(&mut etcds);
-    process_metrics::register(&mut etcds, &context.metrics.life);
+    status::process_metrics::register(&mut etcds, &context.metrics.life);
     let by_label = by_label.text(view.clone()).await;
     let text = context.metrics.render(|registry| status::register(registry, &view, Some(raft)), &by_label, &etcds);
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], status::exposition::to_prometheus_text(&text))

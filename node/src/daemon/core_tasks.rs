@@ -83,9 +83,10 @@ impl CoreTasks<'_> {
         });
         self.supervisor
             .supervise("certificate renewal", raft(), |raft, stop| membership::maintain_trust(raft.clone(), stop));
-        let own = (raft(), self.context.config.entry());
-        self.supervisor.supervise("member entry publisher", own, |(raft, entry), stop| {
-            membership::publish_self(raft.clone(), entry.clone(), stop)
+        self.supervisor
+            .supervise("member entry publisher", raft(), |raft, stop| membership::publish_self(raft.clone(), stop));
+        self.supervisor.supervise("moved peer search", (raft(), self.context.view.clone()), |(raft, view), stop| {
+            membership::follow_moved_peers(raft.clone(), view.clone(), stop)
         });
         // This task stops before the core tasks, because it needs Raft to revoke the lease that holds the node's
         // claims.

@@ -47,7 +47,7 @@ pub(super) fn raft_dir(config: &Config) -> std::path::PathBuf {
 }
 
 /// The identity on disk, if there is one.
-pub(super) fn on_disk(config: &Config) -> Result<Option<NodeIdentity>, StartError> {
+pub(crate) fn on_disk(config: &Config) -> Result<Option<NodeIdentity>, StartError> {
     let io = |source| StartError::DataDir { dir: config.data_dir.clone(), source };
     if let Some(message) = super::copied_folder_mark::read_marker(&config.data_dir).map_err(io)? {
         return Err(StartError::DuplicateNodeId(message));

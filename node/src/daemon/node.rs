@@ -217,6 +217,7 @@ impl Core {
         let first = identity::first_urls(found.bootstrap.as_ref());
         let keyring = Keyring::open(&config.data_dir, &found.identity)?;
         let peers = Peers::new(found.identity.clone(), keyring, first, claims.watch_catalog());
+        peers.own_entry().send_replace(config.entry());
         let transport = Arc::new(PeerTransport::new(peers.clone()));
         let options = Options {
             heartbeat: config.heartbeat,

@@ -31,8 +31,8 @@ pub(super) async fn announce(context: Context) {
             tracing::warn!("cannot reach a majority of the cluster; serving from the last known configuration");
             catch_up(&context).await;
         }
-        // Release the restart lock, unless another restart of this node has already started.
-        context.http.handover.until_begun(super::restart_lock::release(&context.raft, &context.config.name)).await;
+        // End the turn to restart, unless another restart of this node has already started.
+        context.http.handover.until_begun(crate::restart::turn::release(&context)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }

@@ -13,14 +13,16 @@ use tokio::{task::spawn_blocking, time::Instant};
 
 use super::{mistakes::Mistakes, status::waiting};
 use crate::{
-    config::{Layers, Warning},
+    config::Layers,
     context::Context,
     daemon::{Daemon, SetupError, Start, StartError},
+    restart::next_start::{self, Program},
 };
 
 /// How often the three configuration files are read. A change applies only after two identical reads, because a script
 /// may write a file line by line.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum delay between retries.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
@@ -37,12 +39,14 @@ pub(super) enum Mode {
 pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
     let (mut seen, mut due, mut mistakes) = (None, None, Mistakes::default());
     let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
+    let (program, mut check_due) = (Program::running(), None);
     loop {
         let before = seen.clone().and_then(Result::ok);
         let now = spawn_blocking(|| Layers::read_again(before)).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
-            let warnings = warnings(now.clone());
+            let warnings = now.as_ref().map(|layers| layers.warnings.clone()).unwrap_or_default();
             if seen.is_some() {
+                check_due = Some(Instant::now());
                 tracing::info!("the configuration has changed; a cluster member applies it at its next start");
                 warnings.iter().for_each(|warning| tracing::warn!("{}", warning.text));
             }
@@ -58,21 +62,27 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
                 Instant::now() + backoff.next_delay()
             });
         }
+        if check_due.is_some_and(|at| at <= Instant::now()) {
+            // The cause of a failure may lie outside the files, such as in a port that is taken.
+            check_due = (!check_next_start(daemon, &program).await).then(|| Instant::now() + RECHECK_INTERVAL);
+        }
         let problems = daemon.watch_context().value().ok().map(|context| context.config_mistakes.clone());
         mistakes.show(problems.as_ref());
         autoradio_runtime::aligned::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// The warnings that the next start would log. An error in `autoradio.toml` that would prevent that start is returned
-/// as a warning too.
-fn warnings(layers: Result<Layers, String>) -> Vec<Warning> {
-    match layers {
-        Ok(layers) => layers.warnings,
-        Err(reason) => {
-            vec![Warning { text: format!("the next start of the node will fail: {reason}"), is_mistake: true }]
+/// Shows in the status why the next start would fail. Returns whether it would succeed.
+async fn check_next_start(daemon: &Daemon, program: &Program) -> bool {
+    let Ok(context) = daemon.watch_context().value() else { return true };
+    let failure = next_start::failure(program, context.config.clone()).await;
+    context.restart.load.send_if_modified(|load| {
+        if let Some(reason) = failure.as_ref().filter(|_| load.failure != failure) {
+            tracing::warn!("the next start of the node would fail: {reason}");
         }
-    }
+        std::mem::replace(&mut load.failure, failure.clone()) != failure
+    });
+    failure.is_none()
 }
 
 async fn act(daemon: &Daemon, layers: Result<Layers, String>) -> Result<(), String> {

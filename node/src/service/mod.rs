@@ -1,5 +1,6 @@
 //! The system service features of `autoradio-node run`: reporting its status and applying changed configuration files.
 
+mod addresses;
 mod files;
 mod idle_ports;
 mod mistakes;
@@ -21,6 +22,7 @@ pub(crate) fn start(daemon: &Daemon) {
             let all = async {
                 tokio::join!(
                     files::follow(daemon, files::Mode::Apply),
+                    addresses::follow(daemon),
                     status::show(daemon),
                     idle_ports::refuse(daemon)
                 )
@@ -30,12 +32,13 @@ pub(crate) fn start(daemon: &Daemon) {
     });
 }
 
-/// Starts only the task that reports mistakes in the configuration files. Used when the daemon was started by `init` or
-/// `join`.
+/// Starts only the tasks that watch the configuration files and the machine's address. Used when the daemon was started
+/// by `init` or `join`.
 pub(crate) fn report_mistakes(daemon: &Daemon) {
     daemon.supervisor().supervise("configuration check", daemon.clone(), |daemon, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(files::follow(daemon, files::Mode::Report)).await;
+            let both = async { tokio::join!(files::follow(daemon, files::Mode::Report), addresses::follow(daemon)) };
+            stop.run_until_cancelled(both).await;
         })
     });
 }

@@ -32,7 +32,7 @@ async fn console_for_browsers(
     if head.path == CONSOLE_PATH && matches!(*request.method(), Method::GET | Method::HEAD) && wants_console(&head) {
         return match autoradio_api::login_redirect(&context, &client, &head) {
             Some(base) => Redirect::temporary(&format!("{base}{CONSOLE_PATH}")).into_response(),
-            None => autoradio_console::shell(&autoradio_api::node_urls(&context, &client)),
+            None => autoradio_console::shell(),
         };
     }
     next.run(request).await

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_cluster::trust;
+use autoradio_cluster::{membership, trust};
 use autoradio_library::Library;
 use autoradio_machine::MountName;
 use autoradio_placement::{DiskLoad, Load, MountLoad};
 use autoradio_recording::Recordings;
+use autoradio_runtime::watched::WatchExt;
 
 use crate::context::Context;
 
@@ -27,8 +28,9 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     https.problems.extend(ctx.http.https_ports.problem());
     let files = [(Recordings::NAME, ctx.recordings.copies()), (Library::NAME, ctx.sources.playout.library().copies())];
     let (space, deliveries) = (ctx.raft.space(), ctx.http.reporter.ledger.report());
+    let (available_bytes, needed_bytes, total_bytes) = (space.available_bytes, space.needed_bytes, space.total_bytes);
     let silent = ctx.http.logs.all().into_iter().filter(|live| live.slot().source().is_some_and(|it| it.is_dead_air));
-    Load {
+    let mut load = Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: autoradio_version::COMMIT.to_owned(),
@@ -48,12 +50,12 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()
             && !ctx.http.logs.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
+        is_behind: ctx.raft.consensus().is_behind(),
+        restart: ctx.restart.load.value(),
+        public_ips: Vec::new(),
+        moved: BTreeMap::new(),
         disk_full: space.full,
-        disk: Some(DiskLoad {
-            available_bytes: space.available_bytes,
-            needed_bytes: space.needed_bytes,
-            total_bytes: space.total_bytes,
-        }),
+        disk: Some(DiskLoad { available_bytes, needed_bytes, total_bytes }),
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         cluster_time: Some(ctx.clock.running()),
@@ -86,5 +88,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         bin_bytes: ctx.sources.playout.library().bin_bytes(),
         ledger: Some(deliveries.ledger),
         sending_alerts: deliveries.sending_alerts,
-    }
+    };
+    membership::report_new_addresses(&ctx.raft, &mut load);
+    load
 }

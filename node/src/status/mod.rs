@@ -4,6 +4,7 @@ mod by_mount;
 mod console;
 pub mod exposition;
 pub mod load;
+pub(crate) mod process_metrics;
 mod router;
 mod scrape;
 pub(crate) mod statsd;

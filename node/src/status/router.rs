@@ -21,7 +21,7 @@ use axum::{
 use prometheus_client::registry::Registry;
 
 use super::{
-    console,
+    console, process_metrics,
     scrape::{self, ByLabel},
 };
 use crate::{context::Context, metrics::Metrics};
@@ -43,16 +43,21 @@ impl MetricsPage {
 
     /// The text of `/metrics`.
     pub(super) async fn text(&self) -> String {
+        self.text_with(&Registry::default()).await
+    }
+
+    async fn text_with(&self, foreign: &Registry) -> String {
         let view = self.view.now();
         let by_label = self.by_label.text(view.clone()).await;
         let register = |registry: &mut Registry| scrape::register(registry, &view, self.raft.as_ref());
-        self.metrics.render(register, &by_label, &Registry::default())
+        self.metrics.render(register, &by_label, foreign)
     }
 }
 
 /// All routes that the HTTP server passes to the daemon.
 pub fn router(ctx: Context) -> Router {
     let metrics = MetricsPage::new(&ctx, ByLabel::of(&ctx).without_hidden_mounts());
+    let all_metrics = MetricsPage::new(&ctx, ByLabel::of(&ctx));
     let admin = ctx.admin();
     let web = autoradio_api::router(admin.clone())
         .merge(autoradio_console::assets())
@@ -62,6 +67,7 @@ pub fn router(ctx: Context) -> Router {
         .route_layer(middleware::from_fn(secure));
     routes(StatusPages::new(ctx.view, ctx.metrics.life.clone(), Some(ctx.raft), ctx.stop), &metrics)
         .route_layer(Extension(ctx.public))
+        .route_layer(middleware::from_fn_with_state((admin.clone(), all_metrics), serve_all_metrics))
         .route_layer(middleware::from_fn_with_state(admin, restrict_monitoring))
         .merge(web)
 }
@@ -76,6 +82,28 @@ async fn restrict_monitoring(State(admin): State<autoradio_admin::Context>, requ
         return autoradio_api::require_login(&admin, request, next).await;
     }
     next.run(request).await
+}
+
+/// Adds the hidden mounts and the process to `/metrics`, for a token that may see every mount.
+async fn serve_all_metrics(
+    State((admin, page)): State<(autoradio_admin::Context, MetricsPage)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.uri().path() != "/metrics" || !request.headers().contains_key(header::AUTHORIZATION) {
+        return next.run(request).await;
+    }
+    let (mut parts, body) = request.into_parts();
+    match autoradio_api::has_token_for_all_mounts(&admin, &mut parts).await {
+        Ok(true) => {
+            let mut process = Registry::default();
+            process_metrics::register(&mut process, &page.metrics.life);
+            ([(header::CACHE_CONTROL, "no-store")], open_metrics(page.text_with(&process).await)).into_response()
+        }
+        Ok(false) => next.run(Request::from_parts(parts, body)).await,
+        // Otherwise an expired token would end the alerts for hidden mounts, and nobody would notice.
+        Err(refusal) => *refusal,
+    }
 }
 
 fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
@@ -126,7 +154,10 @@ async fn player_frame(public: Extension<Public>, head: Extension<RequestHead>) -
 }
 
 async fn metrics(State(page): State<MetricsPage>) -> Response {
-    let text = page.text().await;
+    open_metrics(page.text().await)
+}
+
+fn open_metrics(text: String) -> Response {
     ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text).into_response()
 }
 

@@ -2,23 +2,29 @@
 
 use std::path::Path;
 
+use autoradio_icy::head::basic_authorization;
 use autoradio_node::{
     config::Config,
     daemon::{Daemon, Start},
 };
 use autoradio_proto::{
-    admin::{StateRequest, setup_client::SetupClient},
+    admin::{
+        CreateMountRequest, HookInfo, SetSettingRequest, StateRequest, StatusRequest, admin_client::AdminClient,
+        ops_client::OpsClient, setup_client::SetupClient,
+    },
     keep::{
         BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest,
         RestoreReply, keep_client::KeepClient, leave_output, recover_output,
     },
 };
 use autoradio_runtime::watched::WatchExt;
+use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 use tonic::{Code, Status, transport::Channel};
 
 use crate::{
+    connection::{connect, wait_for_stream},
     setup::by_socket,
-    support::{config_with_socket, eventually, get, put},
+    support::{TIMEOUT, config_with_socket, eventually, get, put},
 };
 
 /// Daemons with admin sockets.
@@ -283,5 +289,46 @@ async fn last_node_recovers_into_a_new_cluster_with_its_data() {
     put(&context, "undisturbed", "1").await;
     assert_eq!(context.raft.catalog().members.len(), 1);
     assert!(all.context(0).raft.barrier().await.is_err(), "it found nobody");
+    all.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_cluster_calls_no_webhook_until_its_trial_ends() {
+    let mut all = Daemons::start(1).await;
+    let receiver = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", receiver.local_addr().unwrap());
+    let hook = HookInfo { event: "source-up".into(), url, ..HookInfo::default() };
+    OpsClient::new(by_socket(&all.configs[0])).add_hook(hook).await.unwrap();
+    let mut passwords = Vec::new();
+    for name in ["/trial", "/real"] {
+        let request = CreateMountRequest { name: name.into(), ..Default::default() };
+        let created = AdminClient::new(by_socket(&all.configs[0])).create_mount(request).await;
+        passwords.push(created.unwrap().into_inner().password);
+    }
+    let file = backup(&all, 0).await;
+    all.waiting(1).await;
+    let notes = restore(&all, 1, &file).await.unwrap().notes.concat();
+    assert!(notes.contains("radioctl cluster set trial false"), "{notes}");
+
+    let (mut admin, context) = (AdminClient::new(by_socket(&all.configs[1])), all.context(1));
+    let status = admin.status(StatusRequest {}).await.unwrap().into_inner();
+    assert!(status.problems.concat().contains("radioctl cluster set trial false"), "{status:?}");
+    let go_on_air = async |mount: &str, password: &str| {
+        let login = basic_authorization("source", password);
+        let head = format!("PUT {mount} HTTP/1.0\r\nAuthorization: {login}\r\nContent-Type: a/b\r\n\r\naudio;");
+        let source = connect(context.config.http_listen[0], &head).await;
+        wait_for_stream(context.config.http_listen[0], mount, "").await;
+        source
+    };
+    let _in_trial = go_on_air("/trial", &passwords[0]).await;
+
+    admin.set_setting(SetSettingRequest { name: "trial".into(), value: "false".into() }).await.unwrap();
+    eventually("the trial has ended", async || (!context.view.now().settings.trial).then_some(())).await;
+    let _after_trial = go_on_air("/real", &passwords[1]).await;
+    let (mut first_call, mut request) = (timeout(TIMEOUT, receiver.accept()).await.unwrap().unwrap().0, Vec::new());
+    while !request.ends_with(b"}") {
+        assert_ne!(timeout(TIMEOUT, first_call.read_buf(&mut request)).await.unwrap().unwrap(), 0);
+    }
+    assert!(String::from_utf8_lossy(&request).contains("\"/real\""), "{}", request.escape_ascii());
     all.shutdown().await;
 }

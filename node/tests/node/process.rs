@@ -4,6 +4,7 @@ use std::{
     fs,
     io::{self, Read, Write},
     net::TcpStream,
+    process::Command,
     thread::sleep,
     time::Duration,
 };
@@ -166,4 +167,32 @@ fn file_from_another_editor_applies_and_its_typo_is_reported_until_corrected() {
     wait_until("it is logged as JSON", TIMEOUT, || node.log().lines().any(is_logged).then_some(()));
     fs::write(&path, first_line).unwrap();
     wait_until("the status is clear", TIMEOUT, || (!problems(&node).contains("BWLIMT")).then_some(()));
+}
+
+#[test]
+fn check_config_names_the_mistake_in_a_file_of_any_name_and_creates_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, data) = (dir.path().join("tmp1234"), dir.path().join("data"));
+    let check = |text: &str| {
+        fs::write(&path, text).unwrap();
+        let mut command = Command::new(NODE);
+        command.env_clear().env("AUTORADIO_ENVIRONMENT_FILES", "none").env("AUTORADIO_DATA_DIR", &data);
+        let output = command.arg("check-config").arg(&path).args(["--", "--name=one", "--public-ip=127.0.0.1"]);
+        let output = output.output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    for good in ["", "max-clients = 5\n", "AUTORADIO_MAX_CLIENTS=5\n"] {
+        let (is_valid, errors) = check(good);
+        assert!(is_valid, "{good}: {errors}");
+    }
+    for (bad, cause) in [
+        ("max-client = 5\n", "max-client"),
+        ("max-clients = \"many\"\n", "many"),
+        ("AUTORADIO_BWLIMT=400\n", "AUTORADIO_BWLIMIT"),
+        ("http-listen = \"192.0.2.77:80\"\n", "not an address of this machine"),
+    ] {
+        let (is_valid, errors) = check(bad);
+        assert!(!is_valid && errors.contains(cause), "{bad}: {errors}");
+    }
+    assert!(!data.exists());
 }

@@ -27,6 +27,7 @@ mod intro;
 mod rtmp;
 mod service;
 mod shoutcast;
+mod turns;
 use service::Service;
 
 const SONG: &[u8] = include_bytes!("../../demo/src/assets/loop.opus");
@@ -125,7 +126,8 @@ async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
             assert!(ended.len() <= 1, "down at the same time: {ended:?}");
             let ended = *ended.first()?;
             let waits = |index: &usize| {
-                *index == ended || services[*index].notifications.contains(&format!("restart (depends on n{ended})"))
+                *index == ended
+                    || services[*index].notifications.contains(&format!("restarts only after n{ended} is healthy"))
             };
             left.iter().all(waits).then_some(ended)
         })

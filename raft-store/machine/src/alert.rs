@@ -41,11 +41,13 @@ pub enum Condition {
     Archive,
     /// The HTTPS certificate cannot be obtained, or is about to expire.
     Certificate,
+    /// A node's next start would fail, or its restart is waiting for another node.
+    Restart,
 }
 
 impl Condition {
     /// All conditions.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::DeadAir,
         Self::LateMusic,
         Self::Fallback,
@@ -59,6 +61,7 @@ impl Condition {
         Self::Backup,
         Self::Archive,
         Self::Certificate,
+        Self::Restart,
     ];
 
     /// The name in commands and in JSON.
@@ -78,6 +81,7 @@ impl Condition {
             Self::Backup => "backup",
             Self::Archive => "archive",
             Self::Certificate => "certificate",
+            Self::Restart => "restart",
         }
     }
 
@@ -87,7 +91,7 @@ impl Condition {
         match self {
             Self::LateMusic => 5,
             Self::DeadAir | Self::StaleDownload => 30,
-            Self::NodeDown | Self::NoMajority | Self::MissingAudio => 120,
+            Self::NodeDown | Self::NoMajority | Self::MissingAudio | Self::Restart => 120,
             Self::Fallback | Self::MissedShow | Self::Disk => 300,
             Self::OneCopy | Self::Backup | Self::Archive | Self::Certificate => 900,
         }

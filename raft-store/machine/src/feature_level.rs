@@ -66,7 +66,8 @@ impl Level {
     pub const TENTH: Self = Self(10);
     /// The level of all changes after `1f058480`. Users can log in on the client port while auth is disabled. `apply`
     /// ends a person's API tokens and signed links with their access, limits an operator of one mount to that mount,
-    /// and gives a new mount nothing of a deleted namesake. A mount that becomes protected stops playing as a fallback.
+    /// and gives a new mount nothing of a deleted namesake. A mount that becomes private stops playing as a fallback.
+    /// It also adds the cluster setting `trial`, and the alert condition `restart`.
     pub const ELEVENTH: Self = Self(11);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::ELEVENTH;

@@ -105,6 +105,8 @@ pub enum Setting {
     BackupKeep,
     /// The logo on the public page, which is also the default of every cover.
     StationLogo,
+    /// Whether the cluster keeps away from the original's archive, backups and receivers. A restore turns it on.
+    Trial,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -127,7 +129,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 39] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -166,6 +168,7 @@ impl Setting {
         Self::BinRetention,
         Self::BackupKeep,
         Self::StationLogo,
+        Self::Trial,
     ];
 
     /// The feature level that added the setting. Below it, the audit log shows the setting as a plain key.
@@ -191,6 +194,7 @@ impl Setting {
             | Self::RtmpPort
             | Self::LibraryCache => Level::EIGHTH,
             Self::BinRetention | Self::BackupKeep | Self::StationLogo => Level::NINTH,
+            Self::Trial => Level::ELEVENTH,
             _ => Level::FIRST,
         }
     }
@@ -248,6 +252,7 @@ impl Setting {
             Self::LibraryCache => "library-cache",
             Self::BinRetention => "bin-retention",
             Self::BackupKeep => "backup-keep",
+            Self::Trial => "trial",
             Self::BackupCredentials => "backup-credentials",
         }
     }
@@ -296,6 +301,9 @@ impl Setting {
             Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each server",
             Self::BinRetention => "How long deleted tracks, playlists, shows, episodes, DJs and mounts stay in the bin",
             Self::BackupKeep => "How many runs a backup keeps: the last ones, and the last of each day, week and month",
+            Self::Trial => {
+                "Only read the archive and the backups, and send no alerts or webhooks. A restore turns it on"
+            }
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
             Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",
         }
@@ -316,6 +324,7 @@ impl Setting {
             | Self::SourcesNeedMajority
             | Self::History
             | Self::InsecureLogins
+            | Self::Trial
             | Self::PublicMetrics => ("boolean", String::new()),
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
@@ -405,6 +414,7 @@ impl Setting {
             | Self::SourcesNeedMajority
             | Self::History
             | Self::InsecureLogins
+            | Self::Trial
             | Self::PublicMetrics => parse::switch(text),
             Self::AcmeEmail => parse::email(text),
             Self::AcmeDirectory => parse::directory(text),

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ALERTS_KEY, Alert, Catalog, Command, HOOKS_KEY, Hook, Machine, MemberUpdate, Mount, MountIdentity, MountName,
-    NodeId, Op, PutRequest, Refusal, Setting, TxnRequest,
+    ALERTS_KEY, Alert, Catalog, Command, Condition, HOOKS_KEY, Hook, Level, Machine, MemberUpdate, Mount,
+    MountIdentity, MountName, NodeId, Op, PutRequest, Refusal, Setting, TxnRequest,
     alias::{Address, Alias},
     bin::{BinEntry, BinId},
     dns, identity,
@@ -63,15 +63,20 @@ impl Machine {
         self.check_new_names(command)?;
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
-            // A restore keeps a rule, which admits nobody until it can be enforced.
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value, matches!(command.inner(), Command::Bin(_))),
-            Ok(KeyKind::Setting(_)) => Self::check_setting(put),
+            Ok(KeyKind::Setting(_)) => self.check_setting(put),
             _ => check(&put.key, &put.value),
         })
     }
 
     /// Checks a put below `autoradio/cluster/`.
-    fn check_setting(put: &PutRequest) -> Result<(), Refusal> {
+    fn check_setting(&self, put: &PutRequest) -> Result<(), Refusal> {
+        let names_restart = |alerts: Vec<Alert>| alerts.iter().any(|it| it.conditions.contains(&Condition::Restart));
+        if put.key == Setting::Trial.key()
+            || put.key == ALERTS_KEY && Alert::list_from_json(&put.value).is_ok_and(names_restart)
+        {
+            self.require_level(Level::ELEVENTH)?;
+        }
         if identity::mount_in(&put.key).is_some() {
             return Err(schema::invalid(
                 &put.key,

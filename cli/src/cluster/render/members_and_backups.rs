@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_proto::{
     admin::{ItemInfo, NodeInfo, StatusReply},
     keep::{
-        BackupRun, RecoverReply, RemoveNodeReply, RestoreReply, RestoredItem, TransferResult, TransferStart, Voter,
+        BackupRun, FindNodesReply, RecoverReply, RemoveNodeReply, RestoreReply, RestoredItem, TransferResult,
+        TransferStart, Voter,
     },
 };
 use autoradio_text::{sanitize, shell, size};
@@ -50,6 +51,16 @@ pub(crate) fn nodes(reply: &StatusReply, style: OutputStyle) -> String {
             &format!("If {name} is permanently gone, remove it: radioctl node remove {}\n", shell::quote(&silent.name));
     }
     out
+}
+
+pub(crate) fn found(reply: &FindNodesReply) -> String {
+    let found = reply.found.iter().map(|node| format!("Found {} at {}.\n", node.name, node.peer_url));
+    let missing = reply
+        .missing
+        .iter()
+        .map(|name| format!("{name} does not respond yet. This node keeps trying the addresses.\n"));
+    let text: String = found.chain(missing).collect();
+    if text.is_empty() { "This node already reaches all other nodes.\n".into() } else { sanitize::lines(&text) }
 }
 
 /// One line for each group of nodes that have the same transcoder and codecs.

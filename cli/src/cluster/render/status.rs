@@ -121,6 +121,10 @@ fn nodes_by_urgency(reply: &StatusReply) -> Vec<&NodeInfo> {
     nodes
 }
 
+fn is_up(node: &NodeInfo) -> bool {
+    !matches!(node.state.as_str(), "silent" | "unknown")
+}
+
 fn needs_attention(node: &NodeInfo) -> bool {
     node.state != "ok" || !node.unreached_by.is_empty()
 }
@@ -133,13 +137,16 @@ fn headline(reply: &StatusReply, style: OutputStyle) -> String {
         "unavailable" => ("✗", Colour::Bad),
         _ => ("▲", Colour::Warning),
     };
-    let up = reply.nodes.iter().filter(|node| node.state != "silent").count();
+    let up = reply.nodes.iter().filter(|node| is_up(node)).count();
     let on_air = reply.mounts.iter().filter(|mount| is_on_air(mount)).count();
     let reachable = reply.nodes.iter().filter(|node| node.state != "silent");
     let listeners = reachable.map(|node| node.listeners).fold(0, u32::saturating_add);
     let health = style.paint(colour, &format!("{sign} {}", sanitize::line(&reply.health)));
     let listeners = if listeners == 1 { "1 listener".into() } else { format!("{} listeners", count(listeners)) };
-    let nodes = format!("{up} of {} up", plural(reply.nodes.len(), "node"));
+    let nodes = match reply.nodes.iter().filter(|node| node.state == "unknown").count() {
+        0 => format!("{up} of {} up", plural(reply.nodes.len(), "node")),
+        unknown => format!("{up} of {} up ({unknown} not known yet)", plural(reply.nodes.len(), "node")),
+    };
     let on_fallback = match reply.mounts.iter().filter(|mount| playing_of(mount).kind == "fallback").count() {
         0 => String::new(),
         count => format!(" ({count} on fallback)"),
@@ -158,6 +165,9 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     let without_majority = sanitize::line(&reply.without_majority);
     if !reply.quorum {
         return format!("No majority. {without_majority}");
+    }
+    if reply.can_lose == 0 && reply.nodes.iter().any(|node| node.state == "unknown") {
+        return "It is not known yet whether the cluster can lose a node.".into();
     }
     if reply.can_lose == 0 && reply.voters_spare > 0 {
         let lacks_copy = reply.data.iter().any(|kind| kind.copies.is_none_or(|copies| copies < 2));
@@ -225,7 +235,7 @@ fn node_table(nodes: &[&NodeInfo], style: OutputStyle) -> String {
 fn node(node: &NodeInfo) -> Vec<String> {
     let mut row = vec![node.name.clone(), node.role.clone(), state(node)];
     // Show dashes for an unreachable node, because its last report is out of date.
-    row.extend(if node.state == "silent" {
+    row.extend(if !is_up(node) {
         ["-", "-", "-"].map(String::from)
     } else {
         [

@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_events::http_client::HttpClient;
 use autoradio_files::data::LastBackup;
-use autoradio_machine::NodeId;
+use autoradio_machine::{Machine, NodeId};
 use autoradio_placement::{ClusterView, reports::ledger::Ledger};
 use autoradio_runtime::{
     aligned,
@@ -146,7 +146,8 @@ impl<'a> Engine<'a> {
         let (raft, shared, place) = (&self.ctx.raft, &self.ctx.reporter.ledger, &view.settings.backup.url);
         let last_backup = (!place.is_empty()).then(|| LastBackup::read(raft, true)).flatten();
         let last_backup_ms = last_backup.filter(|last| last.place == *place).map(|last| last.time_ms);
-        let facts = Facts { view, zone: self.zone.1.as_ref(), now_ms: raft.clock().now_ms(), last_backup_ms };
+        let (now_ms, level) = (raft.clock().now_ms(), raft.read(Machine::level));
+        let facts = Facts { view, zone: self.zone.1.as_ref(), now_ms, last_backup_ms, level };
         let report = shared.report();
         let is_idle = |id| !report.sending_alerts.contains(&id);
         for dispatch in self.monitor.poll(&facts, &report.ledger, is_idle, raft.now_ms()) {

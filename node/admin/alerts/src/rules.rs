@@ -131,7 +131,7 @@ impl Monitor {
         let open = open.map(|(condition, subject, _)| (condition, subject.to_owned()));
         self.timers.advance(&findings, open, elapsed_ms, facts.now_ms);
         let mut dispatches = Vec::new();
-        for alert in alerts.iter() {
+        for alert in alerts.iter().filter(|_| !facts.view.settings.trial) {
             let last = ledger.alerts.get(&alert.id);
             if !self.turns.entry(alert.id).or_default().advance(facts.view, alert, last, elapsed_ms)
                 || !is_idle(alert.id)

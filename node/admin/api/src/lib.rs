@@ -12,7 +12,7 @@ mod openapi;
 mod resources;
 mod web;
 
-pub use auth::{login_redirect, node_urls, require_login};
+pub use auth::{has_token_for_all_mounts, login_redirect, require_login};
 use autoradio_admin::Context;
 use axum::{
     Router,

@@ -45,6 +45,10 @@ fn key_item(saved: &Machine, kind: Kind, name: &str, key: Bytes) -> Option<Candi
 fn settings(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     let (catalog, running) = (saved.catalog(), target.map(|it| (it.machine.catalog().settings, &it.options)));
     let item = |(setting, value): (&Setting, &String)| {
+        // It describes the cluster that made the backup, not the station.
+        if *setting == Setting::Trial {
+            return None;
+        }
         let mut item = key_item(saved, Kind::Setting, setting.name(), setting.key())?;
         let needs_decision = running.as_ref().is_some_and(|(stored, options)| {
             !stored.contains_key(setting) && (MANUAL_SETTINGS.contains(setting) || options.contains_key(setting))

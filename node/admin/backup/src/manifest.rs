@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_files::{DataError, ObjectStore, data::Gap};
-use autoradio_machine::{Machine, hex_id};
+use autoradio_machine::{Catalog, Machine, hex_id};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -104,6 +104,11 @@ impl Manifest {
     /// The time up to which the run has all data of the kinds that it saved completely.
     pub(crate) fn saved_ms(&self) -> u64 {
         self.unreachable_ms.unwrap_or(self.time_ms)
+    }
+
+    /// Whether a cluster made this run itself. A restore gives every member a new id.
+    pub(crate) fn is_by(&self, catalog: &Catalog) -> bool {
+        catalog.members.keys().any(|member| self.members.contains(&hex_id(*member)))
     }
 
     /// Whether a cluster made this run, or was restored or recovered from the cluster that did.

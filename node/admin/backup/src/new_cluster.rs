@@ -3,10 +3,10 @@
 use autoradio_cluster::trust;
 use autoradio_etcd::backup;
 use autoradio_files::data::Gap;
-use autoradio_machine::{Command, DeleteRequest, Machine, Setting};
+use autoradio_machine::{Command, Machine, PutRequest, Setting};
 use autoradio_placement::status::data_copies::HISTORY;
 use autoradio_recording::Recordings;
-use autoradio_text::shell;
+use autoradio_text::Action;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
@@ -19,10 +19,11 @@ pub fn parse_store(file: Vec<u8>) -> BoxFuture<'static, Result<Machine, BackupEr
     })
 }
 
-/// Records in a snapshot that its cluster lacks the data outside the store, until that is restored. Returns notes for
-/// the user.
+/// Records in a snapshot that its cluster lacks the data outside the store, until that is restored, and that it is a
+/// trial. Returns notes for the user.
 pub fn prepare_new_cluster(state: &mut Machine) -> Result<Vec<String>, BackupError> {
     let (now_ms, catalog) = (trust::now_ms(), state.catalog());
+    let is_from_etcd = catalog.mounts.is_empty() && catalog.settings.is_empty();
     let reason = || "the cluster was then restored from a backup".to_owned();
     let recorded = catalog.mounts.iter().filter(|(_, mount)| mount.record_s.is_some());
     let groups: Vec<_> = recorded.map(|(name, _)| name.to_string()).collect();
@@ -34,22 +35,15 @@ pub fn prepare_new_cluster(state: &mut Machine) -> Result<Vec<String>, BackupErr
             tracing::warn!(%refusal, "cannot note which data the restored cluster lacks");
         }
     }
-    release_shared_places(state)
-}
-
-/// A restore may be a trial beside the original cluster, which must keep its nightly backup to itself.
-fn release_shared_places(state: &mut Machine) -> Result<Vec<String>, BackupError> {
-    let settings = state.catalog().settings;
-    let place = |setting| settings.get(&setting).filter(|place| !place.is_empty());
-    let mut notes = Vec::new();
-    if let Some(place) = place(Setting::Backup) {
-        let delete = Command::Delete(DeleteRequest { key: Setting::Backup.key(), ..DeleteRequest::default() });
-        state.apply(0, &delete).result?;
-        let command = format!("radioctl cluster set backup {}", shell::quote(place));
-        notes.push(format!("the nightly backup is off. If this cluster replaces the old one, run: {command}"));
+    if is_from_etcd {
+        return Ok(Vec::new());
     }
-    notes.extend(place(Setting::Archive).map(|place| {
-        format!("this cluster uses the archive {place}. If the old one still runs, run: radioctl cluster unset archive")
-    }));
-    Ok(notes)
+    // The original may still run, with the same archive, backups and receivers.
+    let trial = PutRequest { key: Setting::Trial.key(), value: "true".into(), ..PutRequest::default() };
+    state.apply(0, &Command::Put(trial)).result?;
+    Ok(vec![format!(
+        "this cluster is a trial, so it makes no nightly backup, only reads the archive, and sends no alerts. If it \
+         replaces the original, end the trial{}",
+        Action::SetClusterSetting.with("trial false")
+    )])
 }

@@ -12,7 +12,7 @@ use autoradio_files::{
 };
 use autoradio_machine::NodeId;
 use autoradio_placement::{ClusterView, nodes::eligibility::is_alive, settings::ArchiveSettings};
-use autoradio_runtime::{aligned, backoff::Backoff};
+use autoradio_runtime::{aligned, backoff::Backoff, watched::WatchReceiverExt};
 use autoradio_text::duration::DAY_MS;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
@@ -64,7 +64,8 @@ async fn write_backups(context: &Context) {
     let mut current_night = night(context.clock.now_ms());
     loop {
         aligned::sleep(POLL_INTERVAL).await;
-        let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
+        let view = context.view.now();
+        let settings = view.settings.backup.clone();
         let requested = operations::read(&context.raft, Kind::Backup).map(|(operation, _)| operation);
         let requested = requested.filter(|operation| operation.is_waiting_for(view.me));
         if let Some((operation, (requested_ms, error))) = requested.as_ref().zip(finished.as_ref())
@@ -81,7 +82,11 @@ async fn write_backups(context: &Context) {
             backoff.reset();
             failed = None;
         }
-        if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
+        if failed.take_if(|(tried, ..)| *tried != settings).is_some() {
+            failure.set(&context.problems, None);
+            backoff.reset();
+        }
+        if requested.is_none() && (view.settings.nightly_place().is_none() || !is_needed()) {
             failure.set(&context.problems, None);
             backoff.reset();
             failed = None;
@@ -89,9 +94,8 @@ async fn write_backups(context: &Context) {
         }
         // A place that has been reset is tried at once.
         let is_known = Place::new(context, &settings).is_known(context);
-        let is_waiting = failed.as_ref().is_some_and(|(tried, was_known, until)| {
-            *tried == settings && (is_known || !was_known) && Instant::now() < *until
-        });
+        let is_waiting =
+            failed.as_ref().is_some_and(|(_, was_known, until)| (is_known || !was_known) && Instant::now() < *until);
         if (is_waiting && requested.is_none()) || !view.quorum || !context.life.ready() {
             continue;
         }
@@ -155,9 +159,19 @@ async fn back_up_on_request(context: &Context, settings: &ArchiveSettings, opera
 }
 
 async fn back_up(context: &Context, settings: &ArchiveSettings, progress: &Progress) -> Result<(), DataError> {
-    let store = open(settings).await?;
-    let options = write::Options { verify: false, is_nightly: true };
-    let result = write::run(context, &*store, &Place::new(context, settings), options, progress).await?;
+    let run = async {
+        let store = open(settings).await?;
+        let options = write::Options { verify: false, is_nightly: true };
+        write::run(context, &*store, &Place::new(context, settings), options, progress).await
+    };
+    // A run to a failing store can take hours, and must not delay the one to the corrected place.
+    let mut views = context.view.watch();
+    let result = tokio::select! {
+        result = run => result?,
+        Ok(_) = views.until(|view| view.settings.backup != *settings) => {
+            return Err(DataError::Blocked("the backup's settings were changed during the run".into()));
+        }
+    };
     let bytes: u64 = result.data.iter().map(|data| data.bytes).sum();
     tracing::info!(place = settings.url, bytes, notes = ?result.notes, "wrote the nightly backup");
     first_problem(result.problems)

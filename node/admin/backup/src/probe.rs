@@ -79,7 +79,7 @@ pub(crate) async fn run(context: &Context) {
         let (place, last) = (Place::new(context, &settings), LastBackup::read(&context.raft, true));
         // A writer that has a run to make reports that run's failure instead.
         let has_run_to_make = writer(&view) == view.me && last.as_ref().is_none_or(|it| it.place != settings.url);
-        if settings.url.is_empty() || settings.url.starts_with(S3) || has_run_to_make {
+        if view.settings.nightly_place().is_none() || settings.url.starts_with(S3) || has_run_to_make {
             notice.set(problems, None);
             checked = None;
             continue;

@@ -131,6 +131,16 @@ fn run_alone<'a>(
 }
 
 fn check_place(context: &Context, place: &Place, runs: &[Run]) -> Result<(), DataError> {
+    // A restored cluster counts as the owner of its original's runs.
+    let (catalog, settings) = (context.raft.catalog(), context.raft.settings());
+    let has_other_writer = |run: &Run| !run.manifest.as_ref().is_some_and(|it| it.is_by(&catalog));
+    if settings.trial && (settings.backup.url == place.location || runs.iter().any(has_other_writer)) {
+        return Err(DataError::Blocked(format!(
+            "this cluster is a trial, and {} may be the original's backup. Choose an empty place, or end the trial{}",
+            place.location,
+            Action::SetClusterSetting.with("trial false")
+        )));
+    }
     if runs.is_empty() && place.is_known(context) {
         return Err(place.emptied());
     }

@@ -41,6 +41,8 @@ pub struct Context {
     pub inspector: Arc<dyn Inspector>,
     /// The node's start time and readiness.
     pub life: Lifecycle,
+    /// What keeps this node from restarting.
+    pub restart: crate::RestartState,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Tracks the tasks that stream events to clients.

@@ -8,17 +8,21 @@ use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup::{self, Upload};
 use autoradio_files::data::Progress;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
-use autoradio_placement::{ClusterView, nodes::membership};
+use autoradio_placement::{
+    ClusterView,
+    nodes::{eligibility::is_unknown, membership},
+};
 use autoradio_proto::{
     failure,
     keep::{
-        BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverOutput,
-        RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest, RestoreReply,
-        TransferInput, TransferOutput,
+        BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, FindNodesReply, FindNodesRequest, LeaveOutput,
+        LeaveRequest, Piece, RecoverOutput, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply,
+        ResetBackupRequest, RestartNowReply, RestartNowRequest, RestoreReply, TransferInput, TransferOutput,
         keep_server::{Keep, KeepServer},
         leave_output, recover_output,
     },
 };
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::Identity;
 use autoradio_text::{Action, advise};
 use tokio_stream::wrappers::ReceiverStream;
@@ -28,7 +32,7 @@ use crate::{
     Context, NoNode, NodeHandle,
     backup::{create_cluster, transfer},
     error::{from_backup, from_raft},
-    expiry,
+    expiry, moved_nodes,
     progress::{self, Messages},
     recovery,
 };
@@ -74,6 +78,14 @@ struct KeepService {
     daemon: Arc<dyn Recovery>,
 }
 
+/// Waits until a node that has just started can tell which members are down. That takes ten seconds at most.
+pub(super) async fn await_known_members(context: &Context) -> Result<(), Status> {
+    let is_known = |view: &Arc<ClusterView>| !view.catalog.members.keys().any(|id| is_unknown(view, *id));
+    let mut views = context.view.watch();
+    let known = context.stop.run_until_cancelled(views.until(is_known)).await;
+    known.and_then(Result::ok).map(drop).ok_or_else(|| NoNode::Stopping.into())
+}
+
 pub(super) fn check_removal(context: &Context, id: NodeId) -> Result<ClusterView, Status> {
     let view = context.view.with_current_voters(&context.raft);
     membership::check_removal(&view, id).map_err(|refused| failure::conflict(refused.to_string()))?;
@@ -113,6 +125,7 @@ pub(super) async fn remove_at_once(
         let reason = "a node cannot remove itself with this command; use: radioctl node leave";
         return Err(failure::conflict(reason));
     }
+    await_known_members(context).await?;
     check_removal(context, id)?;
     let discarded = release(context, id, discard).await?;
     remove(context, asker, id, discarded).await
@@ -126,12 +139,14 @@ async fn leave(
     progress: &Progress,
 ) -> Result<RemoveNodeReply, Status> {
     let (raft, id) = (&context.raft, context.raft.node_id());
+    await_known_members(context).await?;
     check_removal(context, id)?;
     let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
     raft.propose_as(asker, Command::MemberUpdate(drained)).await.map_err(|error| from_raft(&error))?;
-    let advice = "This node stays drained. Check radioctl status, and run the command again to continue. To give the \
+    let advice = "Check radioctl status, and run the command again to continue. To give the \
                   data up, add --discard-data. To stay in the cluster, run radioctl undrain";
-    hand_over_and_remove(context, asker, discard, progress, advice).await
+    let left = hand_over_and_remove(context, asker, discard, progress, advice).await;
+    left.map_err(|status| failure::after("the node is drained", &status))
 }
 
 /// Hands over this drained node's data and its leadership, and removes it. The node stops once the other members have
@@ -241,6 +256,15 @@ impl Keep for KeepService {
                 Ok(RecoverOutput { message: Some(recover_output::Message::Reply(reply)) })
             })
         })))
+    }
+
+    async fn restart_now(&self, _: Request<RestartNowRequest>) -> Result<Response<RestartNowReply>, Status> {
+        self.node.context()?.restart.force()?;
+        Ok(Response::new(RestartNowReply {}))
+    }
+
+    async fn find_nodes(&self, request: Request<FindNodesRequest>) -> Result<Response<FindNodesReply>, Status> {
+        moved_nodes::find(&self.node.context()?, request.into_inner().addresses).await.map(Response::new)
     }
 
     async fn reset_backup(&self, request: Request<ResetBackupRequest>) -> Result<Response<ResetBackupReply>, Status> {

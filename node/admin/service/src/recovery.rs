@@ -18,7 +18,7 @@ use autoradio_text::{Action, advise};
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use crate::{Context, NoNode, Recovery};
+use crate::{Context, NoNode, Recovery, members_and_backups::await_known_members};
 
 /// The gaps that the new cluster has without the nodes in `gone`, and one sentence for each kind of data that it lacks.
 async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>, Vec<String>), Status> {
@@ -60,6 +60,7 @@ pub(crate) async fn recover(
         );
         return Err(failure::conflict(reason));
     }
+    await_known_members(&context).await?;
     let view = context.view.now();
     let others = view.catalog.members.keys().copied().filter(|node| *node != view.me);
     let (survivors, mut gone): (BTreeSet<_>, BTreeSet<_>) =

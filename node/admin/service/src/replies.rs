@@ -3,12 +3,12 @@
 use std::{net::IpAddr, sync::Arc};
 
 use autoradio_http::status_json::unreached_by;
-use autoradio_machine::{Member, Mount, MountName, OriginKind, hex_id};
+use autoradio_machine::{Member, Mount, MountName, NodeId, OriginKind, hex_id};
 use autoradio_placement::{
     ClusterView,
     label::{compare_names, node_label, sorted_labels},
     nodes::{
-        eligibility::is_alive,
+        eligibility::{is_alive, is_in_service, is_unknown},
         link::peer_status,
         reach::{BlockedPort, find_blocked},
     },
@@ -44,7 +44,8 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         voters_spare: count(health.fault_tolerance.can_lose),
         data: health.data.iter().map(data).collect(),
         last_backup: None,
-        voters: count(view.voters.len()),
+        // A member that has left is a voter for another moment.
+        voters: count(view.voters.iter().filter(|id| view.catalog.members.contains_key(*id)).count()),
         answered_by: node_label(view, view.me),
         revision: view.catalog.revision,
         problems: health.messages(),
@@ -86,6 +87,7 @@ fn node(
     let report = view.loads.get(&member.id);
     let load = report.map(|report| report.load.clone()).unwrap_or_default();
     let state = match (is_alive(view, member.id), member.drained) {
+        (false, _) if is_unknown(view, member.id) => "unknown",
         (false, _) => "silent",
         (true, true) => "drained",
         (true, false) => "ok",
@@ -212,9 +214,12 @@ pub(super) fn route(view: &ClusterView, ip: IpAddr, mount: &MountName) -> Explai
     ExplainRouteReply { policy: policy.to_string(), nodes }
 }
 
-/// The members that have published an HTTP port.
+/// The members whose addresses may be given to encoders and listeners. If none is in service, all accept them.
 fn http_members(view: &ClusterView) -> impl Iterator<Item = &Arc<Member>> {
-    view.catalog.members.values().filter(|member| member.public.http_port != 0)
+    let all = || view.catalog.members.values().filter(|member| member.public.http_port != 0);
+    let tiers: [fn(&ClusterView, NodeId) -> bool; 2] = [is_in_service, is_alive];
+    let tier = tiers.into_iter().find(|keep| all().any(|member| keep(view, member.id)));
+    all().filter(move |member| tier.is_none_or(|keep| keep(view, member.id)))
 }
 
 fn url_at_node(name: &MountName) -> impl Fn(&Arc<Member>) -> String {

@@ -20,6 +20,12 @@ pub(crate) struct VisibleMounts {
     scopes: Option<Vec<OperatorScope>>,
 }
 
+/// # Errors
+/// The caller may not view the cluster.
+pub async fn sees_all_mounts(raft: &RaftHandle, asker: &Requester) -> Result<bool, Status> {
+    Ok(VisibleMounts::of(raft, asker).await?.scopes.is_none())
+}
+
 impl VisibleMounts {
     /// Fails if the caller may not view the cluster.
     fn of_caller(machine: &Machine, who: &CallerIdentity) -> Result<Self, Refusal> {

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_placement::{
     ClusterView,
-    nodes::reach::ReachabilityReport,
+    nodes::{moved, reach::ReachabilityReport},
     status::cluster_log::{ClusterLog, Line},
 };
 use autoradio_runtime::aligned;
@@ -89,7 +89,7 @@ pub fn build_view(raft: &RaftHandle, loads: &Loads) -> ClusterView {
     // For this node, use the current reachability data, which is newer than its last load report.
     let unreached = Arc::new(raft.peers().reachability().unreached());
     told.insert(me, ReachabilityReport { unreached, ..ReachabilityReport::default() });
-    ClusterView {
+    let mut view = ClusterView {
         me,
         catalog: raft.catalog(),
         settings: raft.settings(),
@@ -99,7 +99,9 @@ pub fn build_view(raft: &RaftHandle, loads: &Loads) -> ClusterView {
         voter_sets: status.voter_sets,
         loads: loads.reports(),
         reachability: told,
-    }
+    };
+    raft.peers().own_entry().with_value(|own| moved::use_present_addresses(&mut view, &own.public.ips));
+    view
 }
 
 /// Whether `view` matches the Raft status. Most status fields change with every entry and are not part of a view.

@@ -60,6 +60,7 @@ pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
             Some(Ok(announced)) => announced,
         };
         let hooks = ctx.raft.catalog().hooks;
+        let hooks = if hooks.is_empty() || !ctx.view.now().settings.trial { hooks } else { Arc::default() };
         lanes.retain(|(url, _), lane| !lane.queue.is_closed() && hooks.iter().any(|hook| hook.url == *url));
         for hook in hooks.iter().filter(|hook| subscribes(hook, &announced.event)) {
             let lane = lanes.entry((hook.url.clone(), lane_of(&announced.event))).or_insert_with(|| {

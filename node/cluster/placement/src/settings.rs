@@ -78,6 +78,9 @@ pub struct ClusterSettings {
     pub insecure_logins: bool,
     /// Whether `/metrics` and `/status.json` need no login.
     pub public_metrics: bool,
+    /// Whether this cluster may be a copy beside a running original. It then writes to no place that they share, and
+    /// sends no messages.
+    pub trial: bool,
 }
 
 /// The location of an S3-compatible store, and the key for it.
@@ -182,7 +185,20 @@ impl ClusterSettings {
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
             insecure_logins: text(Setting::InsecureLogins) == "true",
             public_metrics: text(Setting::PublicMetrics) != "false",
+            trial: text(Setting::Trial) == "true",
         }
+    }
+
+    /// The archive, unless this cluster may only read it.
+    #[must_use]
+    pub fn writable_archive(&self) -> Option<&ArchiveSettings> {
+        self.archive.as_ref().filter(|_| !self.trial)
+    }
+
+    /// The place that receives a backup every night, if any.
+    #[must_use]
+    pub fn nightly_place(&self) -> Option<&str> {
+        Some(self.backup.url.as_str()).filter(|url| !url.is_empty() && !self.trial)
     }
 
     /// The time zone, with its rules if the cluster has them.
@@ -238,7 +254,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         Setting::Hold => "30s",
         Setting::LbPolicy => DEFAULT_LB_POLICY,
         Setting::Autopilot | Setting::History | Setting::PublicMetrics => "true",
-        Setting::SourcesNeedMajority | Setting::InsecureLogins => "false",
+        Setting::SourcesNeedMajority | Setting::InsecureLogins | Setting::Trial => "false",
     }
 }
 

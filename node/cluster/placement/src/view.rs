@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
 };
 
@@ -16,6 +17,7 @@ use crate::{
         eligibility::alive_loads,
         link::Link,
         reach::{ConnectFailure, ReachabilityReport},
+        restart::RestartLoad,
     },
     replication::lag::LogPosition,
     reports::{history::HistoryLoad, ledger::Ledger, song::Song},
@@ -169,6 +171,18 @@ pub struct Load {
     pub files: BTreeMap<String, crate::status::data_copies::FileCopies>,
     /// Whether the node is ready for listeners: its HTTP ports are bound, it has caught up, and it is not stopping.
     pub ready: bool,
+    /// Whether the node lacks log entries that it should have by now, such as after a rollback of its disk.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_behind: bool,
+    /// What keeps the node from restarting.
+    #[serde(skip_serializing_if = "RestartLoad::is_clear")]
+    pub restart: RestartLoad,
+    /// The node's public addresses, if the member list has others.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub public_ips: Vec<IpAddr>,
+    /// The peer URLs, of the node itself and of others, that the member list does not have yet.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub moved: BTreeMap<NodeId, String>,
     /// Whether the node refuses changes because its disk is full.
     pub disk_full: bool,
     /// The space on the node's disk.

@@ -79,7 +79,7 @@ async fn sweep(shared: &Shared, gone_from_archive: &mut BTreeSet<AudioId>) -> Re
     if !raft.is_leader() {
         return Ok(());
     }
-    if let Some(bucket) = files.archive().await? {
+    if let Some(bucket) = files.writable_archive().await? {
         let archive = ObjectFiles::<Tracks>::new(&bucket);
         for (group, day) in expired.difference(gone_from_archive).map(folder_of).collect::<BTreeSet<_>>() {
             for file in archive.files_of(&group, day).await?.iter().filter(|file| expired.contains(&file.audio)) {

@@ -308,6 +308,11 @@ impl<K: Kind> Files<K> {
         Ok(Some(Bucket { client, setting: "archive" }))
     }
 
+    /// Like [`Self::archive`], for uploads and deletions. Also returns `None` if the cluster may only read the archive.
+    pub async fn writable_archive(&self) -> Result<Option<Bucket>, DataError> {
+        if self.ctx.raft.settings().trial { Ok(None) } else { self.archive().await }
+    }
+
     /// The files of one holder that start on some days.
     pub fn list<'a>(
         &'a self,

@@ -56,12 +56,12 @@ struct Inputs {
 }
 
 impl Inputs {
-    /// Returns `None` if no archive is set, or this node has no complete copy.
+    /// Returns `None` if there is no archive to write to, or this node has no complete copy.
     fn current(database: &Database) -> Option<Self> {
         let raft = &database.context.raft;
         let (role, late_version) = database.state(|state| (state.role(), state.inventory.late_version()));
         let settings = raft.settings();
-        let archive = settings.archive.clone().filter(|_| role == HistoryRole::Complete)?;
+        let archive = settings.writable_archive().cloned().filter(|_| role == HistoryRole::Complete)?;
         let peers = replicas::peers(&database.context.view.now(), raft.now_ms());
         // Without a majority, the other side of a partition may have an exporter too.
         let is_exporter = raft.has_majority() && replicas::is_exporter(raft.node_id(), role, &peers);

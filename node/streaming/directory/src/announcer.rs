@@ -77,6 +77,11 @@ impl Announcer<'_> {
     /// Sends the requests that are due. Returns their number.
     async fn round(&mut self) -> Result<usize, StoreError> {
         let (raft, view, now_ms) = (&self.ctx.raft, self.ctx.view.now(), self.now_ms());
+        // The stored entries of a restored cluster are the original's.
+        if view.settings.trial {
+            self.show(Vec::new());
+            return Ok(0);
+        }
         let (role, term) = (self.schedule.role(&view, now_ms), raft.term());
         if role == Role::Leader && !view.settings.directory.is_empty() && self.synced_term != Some(term) {
             store::catch_up(raft).await?;

@@ -40,7 +40,8 @@ impl Hosting for Hosts {
 impl DaemonHosting for Hosts {
     fn view(cluster: &autoradio_launcher::Cluster<Self>, n: usize) -> Option<NodeView<usize>> {
         let status = cluster.status(n);
-        let reachable = status["nodes"].as_array()?.iter().filter(|node| node["state"] != "silent");
+        let reachable =
+            status["nodes"].as_array()?.iter().filter(|node| node["state"] != "silent" && node["state"] != "unknown");
         // A node reports once per second.
         let report = |node: &Value| {
             Some((node["name"].as_str()?.strip_prefix("host")?.parse().ok()?, node["uptime_s"].as_u64()?))

@@ -5,7 +5,10 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{Client, mp3, text};
-use crate::support::{Cluster, TIMEOUT, eventually};
+use crate::{
+    connection::{connect, status_of, until_closed},
+    support::{Cluster, TIMEOUT, eventually},
+};
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\x02";
 
@@ -192,4 +195,26 @@ async fn podcast_without_times_has_uploaded_episodes_with_their_old_ids() {
     let xml = public_text(&owner, feed).await;
     assert!(xml.contains("Later") && !xml.contains("old-1"), "{xml}");
     cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn metrics_have_hidden_mounts_only_for_a_token_that_sees_all_mounts() {
+    let cluster = Cluster::start(1).await;
+    let owner = Client::owner(cluster.context(0)).await;
+    owner.send("POST mounts", json!({"name": "/secret", "settings": {"hidden": true}})).await.expect(201);
+    let token = async |role: Value| text(&owner.send("POST api-tokens", role).await.expect(201)["token"]).to_owned();
+    let scrape = async |token: &str| {
+        let request = format!("GET /metrics HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\r\n");
+        until_closed(connect(owner.address, &request).await).await
+    };
+
+    let viewer = token(json!({"role": "viewer"})).await;
+    let all =
+        eventually("the mount has metrics", async || Some(scrape(&viewer).await).filter(|it| it.contains("/secret")));
+    assert!(all.await.contains("\nprocess_open_fds "));
+    let operator = token(json!({"role": "operator", "prefix": "/jazz"})).await;
+    for page in [scrape(&operator).await, public_text(&owner, "/metrics").await] {
+        assert!(page.contains("autoradio_quorum") && !page.contains("/secret") && !page.contains("process_open"));
+    }
+    assert_eq!(status_of(&scrape("revoked").await), 401);
 }

@@ -6,9 +6,12 @@ use std::{
 };
 
 use autoradio_launcher::{LoopbackNode, PASS_STORED, Process, free_addr, receive};
-use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
+use autoradio_proto::{
+    admin::{CreateMountRequest, MountSettings, admin_client::AdminClient},
+    keep::keep_client::KeepClient,
+};
 use rustix::process::Signal;
-use tonic::transport::Channel;
+use tonic::transport::{Channel, Endpoint};
 
 use crate::support::NODE;
 
@@ -39,8 +42,19 @@ impl Service {
         node.options.retain(|option| !option.starts_with("--domain"));
         node.options.push(format!("--rtmp-listen={rtmp}"));
         let mut service = Self { http, rtmp, stored: None, notifications: String::new(), notify, process: None, node };
+        service.configure("");
         service.start();
         service
+    }
+
+    /// Replaces the daemon's environment file.
+    pub(super) fn configure(&self, text: &str) {
+        std::fs::write(self.node.dir.path().join("default"), text).expect("the file is written");
+    }
+
+    pub(super) fn keep(&self) -> KeepClient<Channel> {
+        let url = format!("unix://{}", self.node.dir.path().join("admin").display());
+        KeepClient::new(Endpoint::from_shared(url).expect("the URL is valid").connect_lazy())
     }
 
     /// Starts a process, and passes it the stored descriptor if there is one.
@@ -49,6 +63,7 @@ impl Service {
         if let Some(stored) = &self.stored {
             command.stdin(stored.try_clone().expect("a duplicate"));
         }
+        command.env("AUTORADIO_ENVIRONMENT_FILES", self.node.dir.path().join("default"));
         self.process = Some(Process::spawn(command.env("NOTIFY_SOCKET", self.node.dir.path().join("notify"))));
     }
 

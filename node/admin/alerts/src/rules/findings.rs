@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{Alert, Condition, MountName};
+use autoradio_machine::{Alert, Condition, Level, MountName};
 use autoradio_placement::ClusterView;
 use jiff::tz::TimeZone;
 
@@ -21,6 +21,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) now_ms: u64,
     /// The start of the last nightly backup to the configured place.
     pub(crate) last_backup_ms: Option<u64>,
+    /// The cluster's feature level. A node cannot read a load report that names a condition of a later level.
+    pub(crate) level: Level,
 }
 
 /// A condition that holds.

@@ -118,6 +118,7 @@ pub fn headline(condition: Condition, name: &str) -> String {
         Condition::Backup => "The nightly backup is failing".into(),
         Condition::Archive => "The archive is failing".into(),
         Condition::Certificate => "The HTTPS certificate needs attention".into(),
+        Condition::Restart => format!("Server {name} cannot restart"),
     }
 }
 
@@ -136,6 +137,7 @@ fn recovery(condition: Condition, name: &str) -> String {
         Condition::Backup => "the nightly backup no longer fails".into(),
         Condition::Archive => "the archive no longer fails".into(),
         Condition::Certificate => "the HTTPS certificate has no problem any more".into(),
+        Condition::Restart => format!("nothing keeps server {name} from restarting any more"),
     }
 }
 
@@ -176,6 +178,7 @@ fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
         Condition::Certificate => {
             "HTTPS stops working without a valid certificate. Check the domain's DNS records and port 80, or renew the certificate files."
         }
+        Condition::Restart => "The station stays on air. The restart goes ahead by itself once the cause is fixed.",
     };
     advice.into()
 }

@@ -1,6 +1,6 @@
 //! The conditions of nodes and of the whole cluster.
 
-use autoradio_machine::{Condition, NodeId, hex_id};
+use autoradio_machine::{Condition, Level, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView, DiskLoad, Load,
     label::node_label,
@@ -48,6 +48,11 @@ pub(super) fn observe(facts: &Facts<'_>, findings: &mut Findings) {
             holds(name(), format!("{} cannot reach it{doubt}", node_label(view, view.me)))
         };
         findings.set(Condition::NodeDown, &hex_id(id), presence);
+        if facts.level >= Level::ELEVENTH {
+            let restart =
+                |load: &Load| load.restart.describe().map_or(State::Clear, |text| holds(name(), format!("it {text}")));
+            findings.set(Condition::Restart, &hex_id(id), load(view, id).map_or(State::Unknown, restart));
+        }
         findings.set(
             Condition::Disk,
             &hex_id(id),

@@ -104,7 +104,13 @@ impl Simulation {
             let (view, now_ms, node) = (self.view(me), self.now_ms, self.nodes.get_mut(&me).unwrap());
             view.loads.values().filter_map(|it| it.load.ledger.as_ref()).for_each(|other| node.ledger.merge(other));
             node.ledger.prune(&view.catalog, now_ms);
-            let facts = Facts { view: &view, zone: Some(&TimeZone::UTC), now_ms, last_backup_ms: self.last_backup_ms };
+            let facts = Facts {
+                view: &view,
+                zone: Some(&TimeZone::UTC),
+                now_ms,
+                last_backup_ms: self.last_backup_ms,
+                level: autoradio_machine::Level::LATEST,
+            };
             let due = node.monitor.poll(&facts, &node.ledger, |_| node.sending.is_none(), now_ms).pop();
             node.sending = node.sending.take().or(due.map(|dispatch| (dispatch, now_ms + self.delivery_ms)));
             if let Some((dispatch, _)) = node.sending.take_if(|(_, arrives_ms)| *arrives_ms <= now_ms) {

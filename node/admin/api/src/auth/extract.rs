@@ -169,3 +169,18 @@ pub async fn require_login(context: &Context, request: Request, next: Next) -> R
         Err(problem) => problem.into_response(),
     }
 }
+
+/// Whether a request for a page outside the API has a bearer token that may see every mount.
+///
+/// # Errors
+/// The response to a token that is not valid.
+pub async fn has_token_for_all_mounts(context: &Context, parts: &mut Parts) -> Result<bool, Box<Response>> {
+    let checked = async {
+        if rules::bearer(Connection::of(parts)?.head).is_none() {
+            return Ok(false);
+        }
+        let login = Login::from_request_parts(parts, context).await?;
+        Ok(autoradio_admin::sees_all_mounts(&context.raft, &login.requester()).await?)
+    };
+    checked.await.map_err(|problem: Problem| Box::new(problem.into_response()))
+}

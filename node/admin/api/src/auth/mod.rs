@@ -11,9 +11,8 @@ mod rules;
 mod session;
 
 pub(crate) use cors::cors;
-pub use extract::require_login;
 pub(crate) use extract::{DjLogin, Login};
+pub use extract::{has_token_for_all_mounts, require_login};
 pub(crate) use https::https_base;
 pub use https::login_redirect;
-pub use session::node_urls;
 pub(crate) use session::{SecuritySchemes, routes};

@@ -270,7 +270,7 @@ fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Se
 /// The console sends its ticket to these URLs. A plain HTTP URL is therefore listed only if the node would accept the
 /// ticket there. For example, a client in an SSH tunnel gets the nodes' HTTPS URLs, or none.
 #[must_use]
-pub fn node_urls(context: &Context, client: &Client) -> Vec<String> {
+fn node_urls(context: &Context, client: &Client) -> Vec<String> {
     if client.is_proxied {
         return client.base_url().into_iter().collect();
     }

@@ -54,6 +54,6 @@ pub(super) async fn check(context: &Context, tracks: &[String]) -> Result<CheckC
     let single = context.playout.library().short_of_copies(&needed, FILE_COPIES).await?;
     Ok(CheckCopiesReply {
         single: single.iter().map(|it| it.audio.track.to_string()).collect(),
-        expects_copy: catalog.members.len() > 1 || context.raft.settings().archive.is_some(),
+        expects_copy: catalog.members.len() > 1 || context.raft.settings().writable_archive().is_some(),
     })
 }

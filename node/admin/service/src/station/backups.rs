@@ -9,6 +9,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_files::data::operations::{self, Kind, Operation};
 use autoradio_placement::{ClusterView, label::node_label, nodes::eligibility::is_alive};
 use autoradio_proto::{admin::ItemInfo, failure, keep::BackupRun};
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 use crate::{
@@ -56,6 +57,13 @@ impl AdminService {
         if view.settings.backup.url.is_empty() {
             return Err(failure::conflict(browse::no_place()));
         }
+        if view.settings.trial {
+            let end_trial = Action::SetClusterSetting.with("trial false");
+            return Err(failure::conflict(advise!(
+                end_trial,
+                "a trial does not write to the original's backup; end the trial"
+            )));
+        }
         if last_request(&context, &view, Kind::Backup).is_some_and(|operation| !operation.has_ended) {
             return Ok(());
         }
@@ -96,7 +104,9 @@ impl AdminService {
         let items = browse::restore(&context, writer, run, items, is_dry_run).await.map_err(from_backup)?;
         if !is_dry_run && items.iter().any(|item| item.state == State::Restored && !item.audio().is_empty()) {
             let request = operations::request(&context.raft, caller, Kind::Restore, context.raft.node_id(), false);
-            request.await.map_err(|error| from_raft(&error))?;
+            request
+                .await
+                .map_err(|error| failure::after("the items are restored without audio", &from_raft(&error)))?;
         }
         Ok(items.iter().map(Candidate::info).collect())
     }

@@ -9,6 +9,7 @@ use autoradio_files::data::{
 };
 use autoradio_machine::{Catalog, Command, MemberUpdate, NodeId};
 use autoradio_placement::nodes::eligibility::is_alive;
+use autoradio_proto::failure;
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use autoradio_text::shell;
 use futures_util::future::BoxFuture;
@@ -17,7 +18,7 @@ use tonic::Status;
 use crate::{
     AdminService, Context,
     error::from_raft,
-    members_and_backups::{check_removal, find, hand_over_and_remove, remove_at_once},
+    members_and_backups::{await_known_members, check_removal, find, hand_over_and_remove, remove_at_once},
     mounts,
     service::view_now,
     trust,
@@ -77,6 +78,7 @@ impl AdminService {
     pub async fn remove_node(&self, caller: &Requester, node: &str, discard_data: bool) -> Result<Removal, Status> {
         let context = self.for_owner(caller).await?;
         mounts::current(&context.raft).await?;
+        await_known_members(&context).await?;
         let view = view_now(&context);
         let id = find(&view, node)?;
         if !is_alive(&view, id) {
@@ -90,7 +92,7 @@ impl AdminService {
         let drain = Command::MemberUpdate(MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() });
         context.raft.propose_as(caller, drain).await.map_err(|error| from_raft(&error))?;
         let request = operations::request(&context.raft, caller, Kind::Removal(id), id, discard_data);
-        request.await.map_err(|error| from_raft(&error))?;
+        request.await.map_err(|error| failure::after("the node is drained", &from_raft(&error)))?;
         Ok(Removal::Started)
     }
 

@@ -1,11 +1,12 @@
 //! Publishes this node's name, URLs and public addresses in the member list, at startup and whenever the stored entry
 //! differs.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, PublicFace};
+use autoradio_placement::{Load, nodes::moved};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_runtime::watched::WatchReceiverExt;
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -31,16 +32,18 @@ pub struct MemberEntry {
     pub public: PublicFace,
 }
 
-/// Keeps this node's entry in the member list equal to `own`, until `stop`.
-pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken) -> BoxFuture<'static, ()> {
+/// Keeps this node's entry in the member list equal to [`crate::peer::Peers::own_entry`], until `stop`.
+pub fn publish_self(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut catalog = raft.watch_catalog();
         let mut status = raft.watch_status();
         let mut wire = raft.peers().keyring().watch_tls_mode();
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
         let (mut leaders, mut options_checked) = (raft.watch_leader(), false);
+        let mut entries = raft.peers().own_entry().subscribe();
         loop {
             leaders.mark_unchanged();
+            let own = entries.latest();
             let (mode, known) = (wire.latest(), catalog.latest().members.get(&raft.node_id()).cloned());
             // Until a voter has the CA's key, the members must be able to start again with another CA.
             let awaits_key = mode == TlsMode::Both
@@ -48,6 +51,7 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
                 && raft.status().voters.contains(&raft.node_id())
                 && known.as_ref().is_none_or(|member| !member.uses_tls());
             let peer_urls = peer_urls(&own, if awaits_key { TlsMode::Plain } else { mode });
+            let peer_urls = unless_taken(&raft, &own.name, peer_urls);
             let address_changed = known.as_ref().is_some_and(|member| addresses_differ(&member.peer_urls, &peer_urls));
             if let Some(member) = known.as_ref().filter(|_| !options_checked) {
                 options_checked = true;
@@ -63,6 +67,7 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
                 tokio::select! {
                     () = stop.cancelled() => return,
                     Ok(()) = wire.changed() => continue,
+                    Ok(()) = entries.changed() => continue,
                     Ok(()) = catalog.changed() => continue,
                     // Another node may record the minimum level for this one, which does not change the catalog.
                     Ok(()) = status.changed(), if raft.read(Machine::level) < level => continue,
@@ -90,6 +95,28 @@ pub fn publish_self(raft: RaftHandle, own: MemberEntry, stop: CancellationToken)
             }
         }
     })
+}
+
+/// Two members cannot store the same address. If this node has taken over that of a member that has moved too, it first
+/// publishes its host name. That frees its old address, which the other member may be waiting for.
+fn unless_taken(raft: &RaftHandle, name: &str, urls: Vec<String>) -> Vec<String> {
+    let (members, moved) = (raft.catalog().members, raft.peers().moved());
+    let has_left = |member: &&Arc<Member>| moved.contains_key(&member.id) && member.is_at(&urls);
+    members.values().find(has_left).map(|other| vec![moved::url_at(other, name)]).unwrap_or(urls)
+}
+
+/// Adds the addresses that the member list does not have yet to this node's load report.
+pub fn report_new_addresses(raft: &RaftHandle, load: &mut Load) {
+    load.moved = raft.peers().moved();
+    let Some(member) = raft.with_catalog(|catalog| catalog.members.get(&raft.node_id()).cloned()) else { return };
+    let own = raft.peers().own_entry().value();
+    let urls = peer_urls(&own, TlsMode::Tls);
+    if has_moved(&member, &urls) && addresses_differ(&member.peer_urls, &urls) {
+        load.moved.extend(urls.into_iter().next().map(|url| (member.id, url)));
+    }
+    if own.public.ips != member.public.ips {
+        load.public_ips = own.public.ips;
+    }
 }
 
 async fn publish(raft: &RaftHandle, command: Command, address_changed: bool) -> Result<(), RaftError> {

@@ -1,5 +1,6 @@
 //! Connections to the other nodes ([`Peers`]), their wire formats, and the table of load reports ([`Loads`]).
 
+mod addresses;
 mod call_stream;
 pub(crate) mod connect;
 mod copy_detection;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, NodeId};
+use autoradio_machine::{Catalog, ClusterId, NodeId};
 use autoradio_placement::nodes::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_runtime::watched::WatchExt;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tonic::{service::interceptor::InterceptedService, transport::Channel};
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
-use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, call_stream::CallStreamSlot};
+use super::{Envelope, MESSAGE_MAX_BYTES, PeerUrl, Reachability, addresses::Addresses, call_stream::CallStreamSlot};
 use crate::trust::{Keyring, PeerName, TlsMode};
 
 /// Round trips allowed for a write or a linearizable read: one to the leader, one for the append already in flight, one
@@ -45,6 +45,7 @@ struct Inner {
     catalog: watch::Receiver<Catalog>,
     lanes: Mutex<BTreeMap<NodeId, Arc<Lanes>>>,
     reachability: Reachability,
+    addresses: Addresses,
     /// Whether a member has reported that this node was removed.
     removed: watch::Sender<bool>,
 }
@@ -88,7 +89,16 @@ impl Peers {
         catalog: watch::Receiver<Catalog>,
     ) -> Self {
         let (lanes, reachability, removed) = (Mutex::default(), Reachability::default(), watch::Sender::new(false));
-        Self { inner: Arc::new(Inner { me, keyring, initial_urls, catalog, lanes, reachability, removed }) }
+        let addresses = Addresses::default();
+        Self { inner: Arc::new(Inner { me, keyring, initial_urls, catalog, lanes, reachability, addresses, removed }) }
+    }
+
+    pub(super) fn addresses(&self) -> &Addresses {
+        &self.inner.addresses
+    }
+
+    pub(super) fn cluster_id(&self) -> ClusterId {
+        self.inner.me.cluster_id
     }
 
     /// This node's certificates and keys.
@@ -211,6 +221,8 @@ impl Peers {
     }
 
     pub(crate) fn lanes_at(&self, node: NodeId, url: &str) -> Result<Arc<Lanes>, PeerError> {
+        let moved = self.moved_url(node);
+        let url = moved.as_deref().unwrap_or(url);
         let mut pool = self.lock();
         let wire = self.inner.keyring.tls_mode();
         if let Some(lanes) = pool.get(&node).filter(|lanes| lanes.url == url && lanes.wire == wire) {

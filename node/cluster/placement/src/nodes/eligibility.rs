@@ -92,6 +92,20 @@ pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     alive_report(view, node).is_some()
 }
 
+/// Whether the node is alive, has the cluster's state, and can store further changes.
+#[must_use]
+pub fn is_caught_up(view: &ClusterView, node: NodeId) -> bool {
+    alive_report(view, node).is_some_and(|it| it.load.ready && !it.load.is_behind && !it.load.disk_full)
+}
+
+/// Whether the node has not reported yet, and this node has run too briefly to conclude that it is down.
+#[must_use]
+pub fn is_unknown(view: &ClusterView, node: NodeId) -> bool {
+    /// Peers report every second once they have reconnected.
+    const JUST_STARTED_S: u64 = 10;
+    !view.loads.contains_key(&node) && view.loads.get(&view.me).is_none_or(|own| own.load.uptime_s < JUST_STARTED_S)
+}
+
 /// The node's last report, if the node is alive.
 pub(crate) fn alive_report(view: &ClusterView, node: NodeId) -> Option<&LoadReport> {
     view.loads.get(&node).filter(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))

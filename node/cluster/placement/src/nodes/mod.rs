@@ -7,6 +7,8 @@ pub mod host;
 pub mod leases;
 pub mod link;
 pub mod membership;
+pub mod moved;
 pub mod own_address;
 pub mod reach;
+pub mod restart;
 pub mod running_time;

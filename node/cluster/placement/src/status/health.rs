@@ -12,10 +12,10 @@ use crate::{
     label::{members_by_name, node_label, node_labels},
     nodes::{
         clocks,
-        eligibility::{IneligibleReason, alive_report, eligibility},
+        eligibility::{IneligibleReason, alive_report, eligibility, is_caught_up, is_unknown},
         host::node_host,
         membership::{FaultTolerance, fault_tolerance_of},
-        reach,
+        moved, reach, restart,
     },
     status::{
         data_copies::{DataCopies, data_copies, nodes_to_spare},
@@ -23,10 +23,6 @@ use crate::{
         mount_warnings::{self, MountWarning},
     },
 };
-
-/// A node counts as just started for this many seconds, because it may not have received every peer's report yet. Peers
-/// report every second once they have reconnected.
-const JUST_STARTED_S: u64 = 10;
 
 /// [`crate::Load::dns`] of a node that serves DNS.
 pub const DNS_SERVING: &str = "serving";
@@ -98,7 +94,8 @@ impl Health {
 /// Evaluates the health of the cluster in a view.
 #[must_use]
 pub fn health(view: &ClusterView) -> Health {
-    let mut health = public_health(view);
+    let mut health = evaluate(view, false);
+    health.problems.extend(trial_problem(view));
     health.problems.extend(crate::routing::zone::problems(view));
     health.problems.extend(crate::reports::ledger::problems(view));
     health.notes.extend(crate::status::disk_space::bin_advice(view));
@@ -117,9 +114,24 @@ pub fn health(view: &ClusterView) -> Health {
 /// addresses, paths, variables and values, which must not be public.
 #[must_use]
 pub fn public_health(view: &ClusterView) -> Health {
+    evaluate(view, true)
+}
+
+fn trial_problem(view: &ClusterView) -> Option<String> {
+    view.settings.trial.then(|| {
+        format!(
+            "This cluster is a trial: it makes no nightly backup, only reads the archive, and sends no alerts, webhooks or \
+             directory entries. If it replaces the original, end the trial{}",
+            Action::SetClusterSetting.with("trial false")
+        )
+    })
+}
+
+fn evaluate(view: &ClusterView, is_public: bool) -> Health {
     let reachable: BTreeSet<NodeId> =
         view.voters.iter().copied().filter(|id| reach::counts_for_majority(view, *id)).collect();
-    let by_set = view.voters_by_set().map(|voters| fault_tolerance_of(voters, &reachable));
+    let caught_up = reachable.iter().copied().filter(|id| is_caught_up(view, *id)).collect();
+    let by_set = view.voters_by_set().map(|voters| fault_tolerance_of(voters, &caught_up));
     let fault_tolerance = by_set
         .min_by_key(|fault_tolerance| fault_tolerance.can_lose)
         .unwrap_or_else(|| fault_tolerance_of(&[], &reachable));
@@ -143,10 +155,12 @@ pub fn public_health(view: &ClusterView) -> Health {
             without_majority(view)
         ));
     }
+    problems.extend(moved::problem(view));
     problems.extend(unfinished_change(view));
     problems.extend(closed.iter().map(|closed| reach::describe_blocked(view, closed)));
     for id in members_by_name(view) {
-        node_problems(view, *id, &mut problems);
+        node_problems(view, *id, view.quorum || reachable.len() >= fault_tolerance.quorum, &mut problems);
+        problems.extend(restart::problem(view, *id, is_public));
     }
     problems.extend(music::problems(view));
     problems.extend(crate::status::dead_air::problem(view));
@@ -199,24 +213,23 @@ fn unfinished_change(view: &ClusterView) -> Option<String> {
     })
 }
 
-fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
+fn node_problems(view: &ClusterView, id: NodeId, has_majority: bool, problems: &mut Vec<String>) {
     let name = node_label(view, id);
+    // Removing a node is a change, so it needs a majority.
+    let way_out = if has_majority { "remove the node" } else { "run radioctl raft recover here" };
     match eligibility(view, id) {
+        Err(IneligibleReason::Unreachable(_)) if is_unknown(view, id) => problems.push(format!(
+            "The state of {name} is not known yet, because this server ({}) has just started.",
+            node_label(view, view.me)
+        )),
         // The node is running. Its blocked port is reported separately.
         Err(IneligibleReason::Unreachable(_)) if reach::is_up(view, id) => {}
         Err(IneligibleReason::Unreachable(Some(age_ms))) => problems.push(format!(
-            "{name} has been unreachable for {} s. Start autoradio-node there, or remove the node if it is gone for good.",
+            "{name} has been unreachable for {} s. Start autoradio-node there, or {way_out} if it is gone for good.",
             age_ms / 1000
         )),
-        // Do not advise removing a node only because this node started a second earlier.
-        Err(IneligibleReason::Unreachable(None)) if has_just_started(view) => {
-            problems.push(format!(
-                "The state of {name} is not known yet, because this server ({}) has just started.",
-                node_label(view, view.me)
-            ));
-        }
         Err(IneligibleReason::Unreachable(None)) => problems.push(format!(
-            "{name} has been unreachable since this node started. Start autoradio-node there, or remove the node."
+            "{name} has been unreachable since this node started. Start autoradio-node there, or {way_out} if it is gone for good."
         )),
         Err(IneligibleReason::NotReady) => problems.push(format!("{name} is not ready: it is starting, catching up or stopping.")),
         Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) => problems.push(format!(
@@ -232,6 +245,9 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         Err(IneligibleReason::Drained | IneligibleReason::Unknown) | Ok(()) => {}
     }
     let Some(report) = alive_report(view, id) else { return };
+    if report.load.is_behind && !report.load.disk_full && report.load.complaint.is_empty() {
+        problems.push(format!("{name} lacks recent changes, and is catching up. Until then, it is no spare server."));
+    }
     if report.load.disk_full {
         problems.push(format!(
             "{name}'s disk is full: the server refuses changes until its data folder has free space. Its mounts stay on air."
@@ -250,10 +266,6 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
     if !matches!(icecast, "" | "off" | "running") {
         problems.push(format!("Icecast on {name} is not running: {icecast}. The server's own port is not affected."));
     }
-}
-
-fn has_just_started(view: &ClusterView) -> bool {
-    view.loads.get(&view.me).is_none_or(|own| own.load.uptime_s < JUST_STARTED_S)
 }
 
 /// Explains why a node does not serve DNS although the cluster has a domain, and how to fix it.
@@ -281,7 +293,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::{example::Example, settings::ClusterSettings};
+    use crate::{Load, example::Example, settings::ClusterSettings};
 
     #[test]
     fn healthy_cluster_has_no_problems() {
@@ -314,7 +326,7 @@ mod tests {
         host2 has been unreachable for 38 s. Start autoradio-node there, or remove the node if it is gone for good.
         Icecast on host3 is not running: crashed, again in 8 s. The server's own port is not affected.
         host4 is not ready: it is starting, catching up or stopping.
-        host5 has been unreachable since this node started. Start autoradio-node there, or remove the node.
+        host5 has been unreachable since this node started. Start autoradio-node there, or remove the node if it is gone for good.
         host4 has no current copy of /a from host1. Replication normally starts within seconds; if this persists, check the bandwidth and CPU load of both servers.
         "##);
     }
@@ -338,8 +350,29 @@ mod tests {
             health(&cluster.view).problems,
             ["The state of host3 is not known yet, because this server (host1) has just started."]
         );
-        cluster.load(1).uptime_s = JUST_STARTED_S;
-        assert!(health(&cluster.view).problems[0].ends_with("Start autoradio-node there, or remove the node."));
+        cluster.load(1).uptime_s = 10;
+        assert!(health(&cluster.view).problems[0].ends_with("or remove the node if it is gone for good."));
+    }
+
+    #[test]
+    fn without_a_majority_the_way_out_is_a_recovery() {
+        let mut cluster = Example::nodes(2);
+        cluster.report(2).age_ms = 40_000;
+        cluster.view.quorum = false;
+        let problems = health(&cluster.view).problems;
+        assert!(problems[1].ends_with("or run radioctl raft recover here if it is gone for good."), "{problems:?}");
+    }
+
+    #[test]
+    fn only_voters_that_are_caught_up_are_spare() {
+        for change in
+            [|it: &mut Load| it.is_behind = true, |it: &mut Load| it.ready = false, |it: &mut Load| it.disk_full = true]
+        {
+            let mut cluster = Example::nodes(3);
+            change(cluster.load(3));
+            let found = health(&cluster.view);
+            assert_eq!((found.status, found.fault_tolerance.can_lose), (HealthStatus::Degraded, 0));
+        }
     }
 
     /// Regression test: a leader died between the two steps, and the status claimed that three voters could lose one.

@@ -42,7 +42,7 @@ struct Conditions {
 impl Conditions {
     /// Whether the archive of this round is still the one that the cluster reads.
     fn is_archive_current<K: Kind>(&self, shared: &Files<K>) -> bool {
-        shared.ctx.raft.settings().archive == self.settings
+        shared.ctx.raft.settings().writable_archive() == self.settings.as_ref()
     }
 }
 
@@ -50,7 +50,7 @@ pub(super) async fn run<K: Kind>(shared: &Files<K>) {
     let (mut schedules, mut notice, mut conditions) = (BTreeMap::new(), Notice::default(), Conditions::default());
     loop {
         shared.next_round().await;
-        let settings = shared.ctx.raft.settings().archive.clone();
+        let settings = shared.ctx.raft.settings().writable_archive().cloned();
         if conditions.settings != settings {
             (conditions.settings, schedules) = (settings, BTreeMap::new());
         }
@@ -77,7 +77,7 @@ async fn round<K: Kind>(
     if summary.is_empty() {
         return Ok(());
     }
-    let Some(archive) = shared.archive().await? else { return Ok(()) };
+    let Some(archive) = shared.writable_archive().await? else { return Ok(()) };
     let mut result = Ok(());
     for (group, days) in summary.iter() {
         for (day, files) in days.iter().filter(|(_, files)| files.bytes > 0) {

@@ -37,7 +37,7 @@ pub(super) async fn run(shared: &Shared) {
         let view = shared.ctx.view.now();
         let is_other_first = view.catalog.members.keys().any(|node| *node < view.me && is_alive(&view, *node));
         // Without a majority, this node might not know that a retention time was raised.
-        if view.settings.archive.is_none() || is_other_first || !view.quorum || !shared.has_surveyed_all() {
+        if view.settings.writable_archive().is_none() || is_other_first || !view.quorum || !shared.has_surveyed_all() {
             notice.set(&shared.ctx.problems, None);
             shortening.set(&shared.ctx.problems, None);
             last_sweep = None;
@@ -64,7 +64,7 @@ pub(super) async fn run(shared: &Shared) {
 /// Returns a warning that deleted files still take space, or else the announcement of the first mount whose shortened
 /// setting will delete archived files.
 async fn sweep(shared: &Shared) -> Result<Option<(Scope, String)>, DataError> {
-    let Some(bucket) = shared.archive().await? else { return Ok(None) };
+    let Some(bucket) = shared.writable_archive().await? else { return Ok(None) };
     let (archive, mut shortening) = (ArchivedRecordings::new(&bucket), None);
     for mount in archive.groups().await? {
         sweep_mount(shared, &archive, &mount).await?;

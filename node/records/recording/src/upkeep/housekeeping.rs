@@ -108,7 +108,7 @@ fn space_problem(shared: &Shared, summary: &Summary<FileInfo>, room_bytes: u64) 
     if health.is_full {
         return (!recorded.is_empty()).then(|| format!("recording has stopped because the disk is nearly full; {FIX}"));
     }
-    let is_archiving = shared.ctx.raft.settings().archive.is_some() && !health.has_archive_failure;
+    let is_archiving = shared.ctx.raft.settings().writable_archive().is_some() && !health.has_archive_failure;
     let growth = |mount: &MountName| {
         let live = shared.logs.get(mount).filter(|live| live.live())?;
         let settings = Settings::lookup(&catalog, mount);

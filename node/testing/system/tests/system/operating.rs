@@ -148,9 +148,9 @@ fn promtool_passes_the_alerts_and_the_dashboards_queries() {
     let queries = tempfile::NamedTempFile::new().unwrap();
     fs::write(&queries, rules.to_string().replace("$__rate_interval", "1m")).unwrap();
     let queries = queries.path().to_str().unwrap();
-    for line in
-        [["check", "config", "prometheus.yml"], ["check", "rules", queries], ["test", "rules", "alerts.test.yml"]]
-    {
+    // The token's file exists only on a station's Prometheus.
+    let config = ["check", "config", "--syntax-only", "prometheus.yml"];
+    for line in [&config[..], &["check", "rules", queries], &["test", "rules", "alerts.test.yml"]] {
         let output = Command::new("promtool").args(line).current_dir(&dir).output().unwrap();
         assert!(output.status.success(), "{line:?}: {output:?}");
     }

@@ -51,7 +51,8 @@ fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluste
 
     (1..=2).for_each(|n| destroy(&mut cluster, n));
     restore_as_new_cluster(&mut cluster, 1, place);
-    assert!(!cluster.radioctl_ok(1, &["cluster", "show"]).contains("/nightly"), "a trial must not write there");
+    let (code, _, refusal) = cluster.radioctl(1, &[&["backup", "--to"], place].concat());
+    assert!(code != 0 && refusal.contains("this cluster is a trial"), "{refusal}");
     wait_for("the show is restored", || show.is_stored(&cluster, 1));
     assert!(cluster.radioctl_ok(1, &["list-files"]).contains("jingle.mp3"));
     let _ = cluster.radioctl_ok(1, &["create-mount", "/night.mp3", "--playlist", "night"]);

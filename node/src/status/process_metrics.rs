@@ -5,7 +5,7 @@ use prometheus_client::{metrics::gauge::Gauge, registry::Registry};
 use rustix::process::{Resource, getrlimit};
 
 /// Registers the process metrics that the system provides.
-pub(super) fn register(registry: &mut Registry, life: &Lifecycle) {
+pub(crate) fn register(registry: &mut Registry, life: &Lifecycle) {
     let mut gauge = |name: &str, help: &str, value: Option<u64>| {
         let Some(value) = value else { return };
         let gauge = Gauge::<i64>::default();
