@@ -34,3 +34,32 @@ class FailoverTest(support.BrowserTest):
         expect(servers.get_by_role("row").filter(has_text="Unreachable")).to_have_count(2)
         self.assertNotRegex(servers.inner_text(), "node|cluster|voter|majority")
         self.check_layout(page, "servers-lost")
+
+
+class LaterServersTest(support.BrowserTest):
+    @classmethod
+    def start_cluster(cls):
+        cluster = cls.enterClassContext(support.temporary(support.ConsoleCluster, 2))
+        cluster.start(1, "init")
+        support.eventually("the first login link can be made", cluster.login_link)
+        return cluster
+
+    def test_console_moves_to_a_later_server_and_shows_the_way_out(self):
+        cluster = self.cluster
+        cluster.create_mount("/live.mp3")
+        page = self.owner_page()
+        page.goto(f"{cluster.url(1)}/admin/#/servers")
+        token = cluster.folder / "token"
+        token.write_text(cluster.radioctl("token", "create"))
+        with page.expect_response(lambda it: it.url.endswith("/session") and cluster.address(2) in it.text()):
+            cluster.start(2, "join", cluster.address(1), "--token-file", token)
+        support.eventually("both nodes vote", lambda: cluster.status(2)["cluster"]["voters"] == 2)
+
+        cluster.kill(1)
+        expect(page.get_by_role("row").filter(has_text="host1")).to_contain_text("Unreachable")
+        expect(page.get_by_text("Changes must wait: too few servers are running.")).to_be_visible()
+        page.get_by_role("button", name="Remove: host1").click()
+        dialog = page.get_by_role("dialog")
+        expect(dialog).to_contain_text("root shell on host2")
+        expect(dialog).to_contain_text("radioctl raft recover")
+        self.check_layout(page, "servers-recovery")

@@ -61,6 +61,10 @@ function majorityNotice() {
     unreachable.length > 0 && `Start or reconnect ${unreachable.join(", ")}. `,
     "The station stays on air, and you can still read every page. ",
     manualLink("operating/failover.md#without-a-majority", "Read what still works"),
+    unreachable.length > 0 && [
+      " · ",
+      manualLink("operating/backup.md#recover-from-a-lost-majority", "If a server is gone for good"),
+    ],
   );
 }
 

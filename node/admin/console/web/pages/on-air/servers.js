@@ -7,7 +7,7 @@ import { icon } from "../../lib/icons.js";
 import { manualLink } from "../../lib/manual.js";
 import { table } from "../../lib/table.js";
 import { card, linkButton, notice } from "../../lib/ui.js";
-import { isUnreachable, stateBadge } from "../servers/wording.js";
+import { isUnknown, isUnreachable, stateBadge } from "../servers/wording.js";
 
 /** @param {Api.ClusterStatus} status */
 export const lacksServers = ({ quorum, nodes }) => !quorum || nodes.some(isUnreachable);
@@ -17,6 +17,7 @@ export const isAboutMount = ({ reason, advice }) => Boolean(advice?.mount) || re
 
 /** @param {Api.ClusterStatus} status */
 function lineText({ nodes, health, can_lose }) {
+  if (nodes.some(isUnknown)) return "This server has just started, and is looking for the others.";
   const running =
     nodes.length === 1 ? "The server is running" : `All ${formatNumber(nodes.length)} servers are running`;
   if (health !== "healthy") return `${running}, but something needs attention.`;

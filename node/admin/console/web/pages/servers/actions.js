@@ -5,6 +5,7 @@ import { formDialog, showDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
 import { checkbox } from "../../lib/form.js";
 import { formatTime } from "../../lib/format.js";
+import { manualLink } from "../../lib/manual.js";
 import { clusterStatus, onStatus } from "../../lib/status.js";
 import { toast } from "../../lib/toast.js";
 import { copyField, notice } from "../../lib/ui.js";
@@ -72,9 +73,37 @@ export async function putInService({ id, name }) {
   toast(`${name} is back in service.`);
 }
 
+/**
+ * A removal is a change, so without a majority only a recovery on a server gets rid of the dead ones.
+ * @param {Api.Node} node
+ * @param {Api.ClusterStatus} status
+ */
+function explainRecovery({ name }, { answered_by }) {
+  return showDialog(
+    `Go on without ${name}`,
+    h("p", {}, `Too few servers are running to remove one. If ${name} can come back, start it, and nothing is lost.`),
+    h("p", {}, "If it is gone for good:"),
+    h(
+      "ol",
+      { class: "servers-steps" },
+      h(
+        "li",
+        {},
+        `Run this in a root shell on ${answered_by}. It changes nothing, and shows what would be lost.`,
+        copyField("Recovery command", "radioctl raft recover"),
+      ),
+      h("li", {}, "Run the command that it prints. Listeners and encoders must then reconnect."),
+      h("li", {}, "Choose Add a server on this page, for each new machine."),
+    ),
+    h("p", {}, manualLink("operating/backup.md#recover-from-a-lost-majority", "Read the manual")),
+  );
+}
+
 /** @param {Api.Node} node */
 export async function removeServer(node) {
   const { id, name } = node;
+  const status = clusterStatus();
+  if (status && !status.quorum && isUnreachable(node)) return explainRecovery(node, status);
   // The choice appears only after the node has named the data that would be lost.
   const discard = h("div", { hidden: true }, checkbox("discard", "Give up data that has no other copy"));
   /** @param {import("../../lib/form.js").Values} values */

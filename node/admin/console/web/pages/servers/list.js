@@ -11,7 +11,7 @@ import { toast } from "../../lib/toast.js";
 import { badge, button, card, facts, notice } from "../../lib/ui.js";
 import { addServer, drain, putInService, removeServer } from "./actions.js";
 import { loadCell } from "./load.js";
-import { copiesText, dataName, faultTolerance, isUnreachable, progressOf, roleText, stateBadge } from "./wording.js";
+import { copiesText, dataName, faultTolerance, isUnknown, isUnreachable, progressOf, roleText, stateBadge } from "./wording.js";
 
 /** @typedef {Api.Node & {removal: Api.OperationState | undefined, isOnly: boolean}} Row */
 
@@ -22,6 +22,7 @@ function stateCell(node) {
   const { name, removal, listeners, heard_ms, uptime_s } = node;
   /** @param {string} text */
   const detail = text => h("div", { class: "muted small servers-text" }, text);
+  if (isUnknown(node)) return stateBadge(node);
   if (isUnreachable(node))
     return [stateBadge(node), heard_ms !== null && detail(`Last seen ${formatDuration(heard_ms)} ago`)];
   if (removal?.error) return [badge("Removal failed", "bad"), detail(errorText(removal.error))];
@@ -60,7 +61,7 @@ function actionsCell(node, refresh) {
     node.drained
       ? control(isLeaving ? "Cancel removal" : "Put in service", putInService)
       : !node.isOnly && control("Take out of service", drain),
-    !node.isOnly && !isLeaving && control("Remove", removeServer, "danger"),
+    !node.isOnly && !isLeaving && !isUnknown(node) && control("Remove", removeServer, "danger"),
   );
 }
 

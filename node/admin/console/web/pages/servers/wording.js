@@ -15,12 +15,19 @@ const ROLES = new Map([
 /** @param {Api.NodeInfo} node */
 export const isUnreachable = node => node.state === "silent";
 
+/**
+ * Whether the responding server has just started, and has not heard from this one yet.
+ * @param {Api.NodeInfo} node
+ */
+export const isUnknown = node => node.state === "unknown";
+
 /** @param {Api.NodeInfo} node */
 export const roleText = node => ROLES.get(node.role) ?? node.role;
 
 /** @param {Api.NodeInfo} node */
 export function stateBadge(node) {
   if (isUnreachable(node)) return badge("Unreachable", "bad");
+  if (isUnknown(node)) return badge("Not known yet", "info");
   return node.state === "drained" ? badge("Out of service", "info") : badge("Up", "ok");
 }
 
@@ -29,7 +36,9 @@ export function stateBadge(node) {
  * @param {Api.ClusterStatus} status
  * @returns {{tone: "ok" | "warn" | "bad", value: string, hint: string}}
  */
-export function faultTolerance({ quorum, can_lose, voters, voters_spare, data }) {
+export function faultTolerance({ quorum, can_lose, voters, voters_spare, data, nodes }) {
+  if (can_lose === 0 && nodes.some(isUnknown))
+    return { tone: "warn", value: "Not known yet", hint: "This server has just started" };
   if (!quorum)
     return {
       tone: "bad",

@@ -79,6 +79,7 @@ export const CONDITIONS = new Map([
   ["backup", ["The backup fails", "15 minutes"]],
   ["archive", ["The archive fails", "15 minutes"]],
   ["certificate", ["The HTTPS certificate fails", "15 minutes"]],
+  ["restart", ["A server cannot restart", "2 minutes"]],
 ]);
 
 const ENCRYPTIONS = [

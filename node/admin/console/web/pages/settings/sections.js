@@ -22,6 +22,7 @@ export const SECTIONS = [
           directory: "Radio directory",
         },
       },
+      { title: "After a restore", labels: { trial: "This is only a trial" } },
       { title: "Access", labels: { "public-metrics": "Public metrics", "insecure-logins": "Logins without HTTPS" } },
     ],
   },
