@@ -4,6 +4,7 @@
 readonly STATUS='systemctl show --value --property=StatusText autoradio-node'
 readonly MAIN_PID='systemctl show --value --property=MainPID autoradio-node'
 readonly LOG='journalctl --identifier=autoradio-node --output=cat'
+readonly ERASE='apt-get purge autoradio-server && rm -rf /var/lib/autoradio'
 readonly ENCODER='ffmpeg -v error -re -i show.flac -content_type audio/mpeg -f mp3'
 
 all_healthy() {
@@ -54,7 +55,7 @@ part_install() {
     hear http://radio.example.org/music.mp3.m3u8
     # The later parts lose two hosts on purpose, and any of them may hold the only copies of the track.
     step "a new cluster is installed from the apt repository, with Icecast"
-    together 'apt-get purge autoradio-server && rm autoradio-server_*.deb && provision package' 1 2 3
+    together "$ERASE && rm autoradio-server_*.deb && provision package" 1 2 3
     form_cluster
     await 2 'ps -o user:20= -C icecast2' '^autoradio$'
     closed_to_strangers
@@ -247,30 +248,33 @@ make_programmes() {
 }
 
 part_remove() {
-    step "removing keeps the data, purging deletes it"
+    step "removing and purging keep the data"
     run 3 'install -D /usr/share/doc/autoradio-server/examples/send.env /etc/autoradio/send/left.env'
     run 3 "sed -i 's/=PASSWORD/=$password/; s/^#LISTEN=.*/LISTEN=127.0.0.1:8101/' /etc/autoradio/send/left.env"
     run 3 'systemctl enable --now autoradio-send@left'
     await 3 'ss -Hltn sport = 8101' 8101
     run 3 'apt-get remove autoradio-server && ! pgrep --uid autoradio && ls -d /var/lib/autoradio/raft /etc/default/autoradio'
     run 3 '! pgrep --exact radioctl && rm -r /etc/autoradio/send && ls /etc/logrotate.d/autoradio-server'
+    run 3 'apt-get purge autoradio-server' 'data stays in /var/lib/autoradio'
     run 3 'apt-get install autoradio-server'
     all_healthy
     lose_all
-    together 'apt-get purge autoradio-server' 1 2 3
+    together "$ERASE" 1 2 3
     run 3 '! pgrep --uid autoradio && ss -Hltun && find /etc /var/lib /var/log /run -maxdepth 2 -name autoradio' '^$'
     run 3 'find /etc/systemd -name "autoradio-send*"' '^$'
 }
 
 lose_all() {
-    together 'apt-get purge autoradio-server' 2 3
+    together "$ERASE" 2 3
     await 1 "$STATUS" '^unavailable · 1/3'
     follow docs/operating/backup.md 'Recover from a lost majority'
     run 1 'radioctl list-mounts' /live.mp3
-    run 1 'apt-get purge autoradio-server'
+    run 1 "$ERASE"
     together 'provision package' 1 2
     follow docs/operating/backup.md 'Restore a backup'
     await 2 'radioctl list-mounts' /live.mp3
+    await 1 'radioctl status' 'This cluster is a trial'
+    follow docs/operating/backup.md 'End the trial'
     await 1 "$STATUS" ' · 2/2|^healthy'
     run 1 'radioctl node remove --yes host2'
     run 2 'systemctl disable --now autoradio-node.socket autoradio-node icecast2 && ! pgrep --uid autoradio'
@@ -293,7 +297,7 @@ part_earlier() {
     all_healthy
     kill -- "-$encoder"
     run 1 'etcdctl member remove $(etcdctl member list | grep host3 | cut -d, -f1)' removed
-    together 'apt-get purge autoradio-server && rm /etc/default/etcd' 1 2 3
+    together "$ERASE && rm /etc/default/etcd" 1 2 3
 }
 
 # Each on a host of its own, side by side.
@@ -335,7 +339,7 @@ beside_etcd() {
     await 2 'etcdctl get station' ours
     [[ -n $full ]] || return 0
     step "a member of etcd becomes a node, under its name and address"
-    run 2 'sed s/host1/host2/g /usr/share/doc/autoradio-server/examples/etcd.default >etcd && apt-get purge autoradio-server'
+    run 2 "sed s/host1/host2/g /usr/share/doc/autoradio-server/examples/etcd.default >etcd && $ERASE"
     run 2 'cp etcd /etc/default/etcd && systemctl start etcd'
     run 2 'provision package' 'etcd has port 2380'
     run 2 'systemctl disable --now etcd'
@@ -356,7 +360,7 @@ behind_nat() {
     await you 'dig +short @10.0.0.3 radio.example.org' '^203.0.113.3$'
     await 3 'radioctl -o json status | grep max_clients' 77
     step "a mistake in the file: named, tried again with back-off, and back by itself when it is mended"
-    run 3 'echo "max-client = 1" >>/etc/autoradio/autoradio.toml && systemctl restart --no-block autoradio-node'
+    run 3 'echo "max-client = 1" >>/etc/autoradio/autoradio.toml && systemctl stop autoradio-node && systemctl start --no-block autoradio-node'
     await 3 "$LOG" 'max-client: there is no such setting.*starting again in'
     run 3 'sed -i /^max-client/d /etc/autoradio/autoradio.toml'
     await 3 "$STATUS" '^healthy · 1/1'

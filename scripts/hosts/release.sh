@@ -33,7 +33,7 @@ part_resolved() {
     run 1 'systemctl stop autoradio-node.socket autoradio-node && apt-get purge systemd-resolved'
     run 1 'rm -f /etc/resolv.conf /etc/.resolv.conf.* && mv resolv.conf /etc'
     run 1 "systemctl start autoradio-node && test ! -e $DNS_DROP_IN && ss -Hltn sport = :53" '(\*|0\.0\.0\.0):53 '
-    run 1 'apt-get purge autoradio-server autoradio-apt-source && ss -Hltun && cat /etc/resolv.conf' 'nameserver 192.0.2.100$'
+    run 1 'apt-get purge autoradio-server autoradio-apt-source && rm -rf /var/lib/autoradio && ss -Hltun && cat /etc/resolv.conf' 'nameserver 192.0.2.100$'
 }
 
 both_resolvers_answer() {
