@@ -21,6 +21,7 @@ mod progress;
 mod rate;
 mod records;
 mod restart;
+mod restart_turn;
 mod service;
 pub mod status;
 

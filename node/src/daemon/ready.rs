@@ -32,7 +32,7 @@ pub(super) async fn announce(context: Context) {
             catch_up(&context).await;
         }
         // End the turn to restart, unless another restart of this node has already started.
-        context.http.handover.until_begun(crate::restart::turn::release(&context)).await;
+        context.http.handover.until_begun(crate::restart_turn::release(&context)).await;
     };
     context.stop.run_until_cancelled(announce).await;
 }

@@ -2,7 +2,6 @@
 //! can succeed and its turn has come (invariant 19).
 
 pub(crate) mod next_start;
-pub(crate) mod turn;
 
 use std::time::Duration;
 
@@ -11,7 +10,10 @@ use autoradio_watchdog::notify;
 use tokio::{signal::unix::Signal, sync::watch, time::sleep};
 
 use self::next_start::Program;
-use crate::context::{Context, NodeState};
+use crate::{
+    context::{Context, NodeState},
+    restart_turn,
+};
 
 /// Delay between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -59,7 +61,7 @@ async fn attempt(context: &Context, program: &Program) -> Result<(), Duration> {
     };
     let has_failure = load.with_value(|load| load.failure.is_some());
     // The check is slower than a look at the turn, so a node that waits repeats it only to clear a failure.
-    if let Some(awaited) = turn::awaited(context).filter(|_| !is_forced && !has_failure) {
+    if let Some(awaited) = restart_turn::awaited(context).filter(|_| !is_forced && !has_failure) {
         return Err(wait_for(awaited));
     }
     let failure = next_start::failure(program, context.config.clone()).await;
@@ -68,7 +70,7 @@ async fn attempt(context: &Context, program: &Program) -> Result<(), Duration> {
     if has_failure {
         return Err(RECHECK_INTERVAL);
     }
-    turn::take(context, is_forced).await.map_err(wait_for)?;
+    restart_turn::take(context, is_forced).await.map_err(wait_for)?;
     load.send_modify(|load| load.waits_for = None);
     Ok(())
 }

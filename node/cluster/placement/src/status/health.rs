@@ -439,8 +439,8 @@ mod tests {
         assert_eq!(found.status, HealthStatus::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
         No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks keep working; configuration changes need a majority. Start the missing nodes or fix the network between them.
-        host2 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
-        3 has been unreachable for 9 s. Start autoradio-node there, or remove the node if it is gone for good.
+        host2 has been unreachable for 9 s. Start autoradio-node there, or run radioctl raft recover here if it is gone for good.
+        3 has been unreachable for 9 s. Start autoradio-node there, or run radioctl raft recover here if it is gone for good.
         "##);
     }
 

@@ -42,7 +42,7 @@ fn node_in(previous: &KeyValue) -> Option<NodeId> {
 }
 
 /// What this node must wait for, as far as its own state shows. The text completes "after".
-pub(super) fn awaited(context: &Context) -> Option<String> {
+pub(crate) fn awaited(context: &Context) -> Option<String> {
     let (raft, view) = (&context.raft, context.view.now());
     if raft.status().leads_alone() {
         return None;
@@ -58,7 +58,7 @@ pub(super) fn awaited(context: &Context) -> Option<String> {
 
 /// Stores the keys if it is this node's turn, and otherwise returns what it must wait for. With `is_forced`, or without
 /// other members, it always succeeds.
-pub(super) async fn take(context: &Context, is_forced: bool) -> Result<(), String> {
+pub(crate) async fn take(context: &Context, is_forced: bool) -> Result<(), String> {
     let attempt = timeout(context.peers.consensus_timeout(ATTEMPT_TIMEOUT), try_take(context, is_forced)).await;
     let awaited = match attempt {
         Ok(Ok(awaited)) => awaited,
