@@ -81,6 +81,7 @@ const RESPONSES: &[&str] = &[
     "DeliveryInfo",
     "IncidentInfo",
     "HistoryCoverage",
+    "EraseSessionsReply",
     "StatsReply",
     "StatsRow",
     "SessionLengthCount",

@@ -13,6 +13,7 @@ use crate::{
     },
     people::{dj::DjCommand, users::UserCommand},
     programme::{download::DownloadCommand, playlist::PlaylistCommand, show::ShowCommand},
+    records::history::ERASURE_LOSSES,
     streams::{files::FileCommand, mounts::MountCommand, source::SourceCommand},
 };
 
@@ -98,6 +99,9 @@ fn question(command: &Command) -> Option<Question> {
             "Replace the secret that signs links? All existing links will stop working.".into(),
             yes,
         ),
+        Command::Data(DataCommand::EraseSessions { yes }) => {
+            ("erase-sessions".into(), format!("{ERASURE_LOSSES} Erase all listener sessions?"), yes)
+        }
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }

@@ -1,6 +1,12 @@
 //! The checkpoint thread. It copies journaled cells into the database, so that the journal's files can be reused.
 
-use std::{io, sync::Arc};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use crate::{
     database::{Database, DatabaseSyncer},
@@ -44,12 +50,14 @@ pub(crate) struct Checkpointer {
 }
 
 impl Checkpointer {
-    /// Spawns the thread. It calls `on_progress` after each batch that it has written.
+    /// Spawns the thread. It calls `on_progress` after each batch that it has written. If `wants_rebuild` is set when a
+    /// checkpoint begins, it rebuilds the database afterwards.
     pub(crate) fn start(
         memtable: Arc<Mutex<Memtable>>,
         database: Database,
         mut sync: DatabaseSyncer,
         on_progress: ProgressCallback,
+        wants_rebuild: Arc<AtomicBool>,
     ) -> io::Result<Self> {
         // Unbounded channels are safe: there is one checkpoint at a time, with one report per batch.
         let ((requests, receiver), (sender, reports)) = (channel::<(u64, MemtableSnapshot)>(), channel());
@@ -60,7 +68,14 @@ impl Checkpointer {
                     // Sending fails only if the disk was dropped.
                     drop(sender.send(Report::Part(bytes)));
                 };
-                let done = catch_panic(|| write_checkpoint(&memtable, &database, &mut sync, (upto, &contents), &part));
+                let rebuilds = wants_rebuild.swap(false, Ordering::AcqRel) && !database.is_rebuilt();
+                let done = catch_panic(|| {
+                    write_checkpoint(&memtable, &database, &mut sync, (upto, &contents), &part)?;
+                    if rebuilds && let Err(error) = database.rebuild(&mut sync)? {
+                        tracing::warn!(%error, "cannot rebuild the log's database; retrying");
+                    }
+                    Ok(())
+                });
                 if sender.send(Report::Done(done)).is_err() {
                     return;
                 }

@@ -3,11 +3,14 @@
 //! sled's `flush()` only calls sync_file_range, which does not guarantee durability. Every flush is therefore followed
 //! by an fdatasync on our own descriptor of sled's `db` file. This module also syncs sled's blob files.
 
+mod rebuild;
+
 use std::{
     fs::File,
     hash::{BuildHasher, RandomState},
     io,
-    path::Path,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
 };
 
 use crate::{
@@ -18,6 +21,7 @@ use crate::{
     journal::Journal,
     memtable::SharedCell,
     sled_folder::{Blobs, from_sled_error, open_sled, remove_leftovers},
+    threads::Mutex,
 };
 
 /// The folder's format version. Version 2 added record checksums, 3 the journal, and 4 [`EntryFiles`].
@@ -37,9 +41,41 @@ const CHECKPOINT_KEY: &[u8] = b"carried";
 /// The log and its metadata (marks), as two trees of one sled database. Clones share the same database.
 #[derive(Clone)]
 pub(crate) struct Database {
+    dir: Arc<Path>,
+    trees: Arc<Mutex<Arc<Trees>>>,
+    entry_files: EntryFiles,
+}
+
+const UNPOISONED: &str = "the lock of the trees is not poisoned";
+
+struct Trees {
     log: sled::Tree,
     marks: sled::Tree,
-    entry_files: EntryFiles,
+    is_rebuilt: bool,
+    /// The folder of these trees, once a rebuild has replaced them. Their last reader removes their files.
+    replaced_in: OnceLock<PathBuf>,
+}
+
+impl Trees {
+    fn open(db: &sled::Db) -> sled::Result<Self> {
+        let (log, marks) = (db.open_tree("log")?, db.open_tree("marks")?);
+        Ok(Self { is_rebuilt: marks.contains_key(rebuild::REBUILT_KEY)?, log, marks, replaced_in: OnceLock::new() })
+    }
+
+    fn get(&self, tree: Tree) -> &sled::Tree {
+        match tree {
+            Tree::Log => &self.log,
+            Tree::Marks => &self.marks,
+        }
+    }
+}
+
+impl Drop for Trees {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = self.replaced_in.get().map(|dir| rebuild::remove_replaced_files(dir)) {
+            tracing::warn!(%error, "cannot remove the log's old files; the next start tries again");
+        }
+    }
 }
 
 /// Makes the writes to a [`Database`] durable.
@@ -66,14 +102,15 @@ impl Database {
     /// or older-format database also gets an empty journal.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, DatabaseSyncer), StoreError> {
         let is_damaged = |reason: &str| StoreError::Damaged { dir: dir.to_owned(), reason: reason.into() };
-        let fresh = !dir.join("db").exists();
-        if fresh && !new {
-            return Err(is_damaged("the log database is missing"));
-        }
         let io_error = |what: &str| {
             let what = format!("{what} {}", dir.display());
             move |source| StoreError::Io { what, source }
         };
+        rebuild::finish(dir).map_err(io_error("moving the rebuilt database in"))?;
+        let fresh = !dir.join("db").exists();
+        if fresh && !new {
+            return Err(is_damaged("the log database is missing"));
+        }
         remove_leftovers(dir).map_err(io_error("removing sled's temporary files in"))?;
         let db = open_sled(dir)?;
         if fresh {
@@ -83,11 +120,12 @@ impl Database {
             files::sync_folder(dir).map_err(io_error("syncing"))?;
         }
         let file = File::open(dir.join("db")).map_err(io_error("opening db in"))?;
-        let tree = |name: &str| db.open_tree(name).map_err(|e| from_sled_error(dir, &e));
+        let trees = Arc::new(Trees::open(&db).map_err(|e| from_sled_error(dir, &e))?);
         let entry_files = EntryFiles::open(dir).map_err(io_error("opening the entry files in"))?;
-        let database = Self { log: tree("log")?, marks: tree("marks")?, entry_files: entry_files.clone() };
+        let database =
+            Self { dir: dir.into(), trees: Arc::new(Mutex::new(trees.clone())), entry_files: entry_files.clone() };
         let mut sync = DatabaseSyncer { blobs: Blobs::new(dir.join("blobs")), db, file, entry_files };
-        match database.marks.get(FORMAT_KEY).map_err(|e| from_sled_error(dir, &e))?.as_deref() {
+        match trees.marks.get(FORMAT_KEY).map_err(|e| from_sled_error(dir, &e))?.as_deref() {
             Some(&[FORMAT_WITHOUT_ENTRY_FILES | FORMAT]) => {}
             Some(&[found]) if found > FORMAT => {
                 return Err(StoreError::Newer { dir: dir.to_owned(), found, known: FORMAT });
@@ -101,22 +139,24 @@ impl Database {
                 let mut marks = sled::Batch::default();
                 marks.insert(FORMAT_KEY, &[FORMAT_WITHOUT_ENTRY_FILES]);
                 marks.insert(JOURNAL_ID_KEY, &id.to_be_bytes());
-                database.marks.apply_batch(marks).map_err(|e| from_sled_error(dir, &e))?;
+                trees.marks.apply_batch(marks).map_err(|e| from_sled_error(dir, &e))?;
                 sync.run().map_err(io_error("syncing"))?;
             }
         }
         Ok((database, sync))
     }
 
-    fn tree(&self, tree: Tree) -> &sled::Tree {
-        match tree {
-            Tree::Log => &self.log,
-            Tree::Marks => &self.marks,
-        }
+    fn trees(&self) -> Arc<Trees> {
+        self.trees.lock().expect(UNPOISONED).clone()
+    }
+
+    /// Whether this database has ever been rebuilt.
+    pub(crate) fn is_rebuilt(&self) -> bool {
+        self.trees().is_rebuilt
     }
 
     fn number(&self, name: &[u8]) -> io::Result<Option<u64>> {
-        let Some(found) = self.marks.get(name)? else { return Ok(None) };
+        let Some(found) = self.trees().marks.get(name)? else { return Ok(None) };
         let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the journal's metadata is corrupt");
         Ok(Some(u64::from_be_bytes(*found.first_chunk().ok_or_else(invalid)?)))
     }
@@ -129,12 +169,12 @@ impl Database {
 
     /// Records that the database contains all journal frames up to `upto`.
     pub(crate) fn set_checkpoint(&self, upto: u64) -> io::Result<()> {
-        self.marks.insert(CHECKPOINT_KEY, &upto.to_be_bytes())?;
+        self.trees().marks.insert(CHECKPOINT_KEY, &upto.to_be_bytes())?;
         Ok(())
     }
 
     pub(crate) fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        match self.tree(tree).get(key)? {
+        match self.trees().get(tree).get(key)? {
             Some(value) if value.is_empty() && has_entry_file(tree, key) => self.read_entry_file(key),
             value => Ok(value.map(|value| value.to_vec())),
         }
@@ -143,15 +183,15 @@ impl Database {
     /// Reads a cell's value from its entry file. Returns `None` if the cell was removed after sled listed it.
     fn read_entry_file(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         match self.entry_files.read(key) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !self.log.contains_key(key)? => Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !self.trees().log.contains_key(key)? => Ok(None),
             read => read.map(Some),
         }
     }
 
     fn write_entry_file(&self, key: &[u8], value: &[u8]) -> io::Result<()> {
-        if self.marks.get(FORMAT_KEY)?.as_deref() != Some(&[FORMAT]) {
+        if self.trees().marks.get(FORMAT_KEY)?.as_deref() != Some(&[FORMAT]) {
             self.entry_files.sync_parent()?;
-            self.marks.insert(FORMAT_KEY, &[FORMAT])?;
+            self.trees().marks.insert(FORMAT_KEY, &[FORMAT])?;
         }
         self.entry_files.write(key, value)
     }
@@ -161,7 +201,7 @@ impl Database {
         if start >= end {
             return Ok(());
         }
-        for found in self.tree(tree).range(start..end) {
+        for found in self.trees().get(tree).range(start..end) {
             let (key, value) = found?;
             // A cell with an entry file normally has an empty value in sled. The previous release checkpoints the whole
             // value into sled, so a non-empty value is used as it is.
@@ -187,14 +227,14 @@ impl Database {
         visit: &mut dyn FnMut(&[u8]),
     ) -> io::Result<()> {
         if start < end {
-            self.tree(tree).range(start..end).keys().try_for_each(|key| key.map(|key| visit(&key)))?;
+            self.trees().get(tree).range(start..end).keys().try_for_each(|key| key.map(|key| visit(&key)))?;
         }
         Ok(())
     }
 
     /// The greatest key for which `is_live` returns true.
     pub(crate) fn last_key(&self, tree: Tree, is_live: impl Fn(&[u8]) -> bool) -> io::Result<Option<Vec<u8>>> {
-        for found in self.tree(tree).iter().keys().rev() {
+        for found in self.trees().get(tree).iter().keys().rev() {
             let key = found?;
             if is_live(&key) {
                 return Ok(Some(key.to_vec()));
@@ -222,7 +262,7 @@ impl Database {
                 }
             }
         }
-        Ok(self.tree(tree).apply_batch(batch)?)
+        Ok(self.trees().get(tree).apply_batch(batch)?)
     }
 }
 

@@ -69,6 +69,15 @@ pub trait Disk: Send + Sync + 'static {
     /// Makes the next sync also erase old copies of removed cells. The journal has two files, so it takes two such
     /// syncs to erase all copies.
     fn erase_with_next_sync(&self) {}
+
+    /// Makes the next erasure also rewrite the whole database in the background. That is done once at most, and is the
+    /// only way to erase removed cells that are no file content.
+    fn rebuild_with_next_erasure(&self) {}
+
+    /// Whether the database has been rewritten, or has no need for it.
+    fn is_rebuilt(&self) -> bool {
+        true
+    }
 }
 
 /// Writes the contents of a new file.

@@ -1,7 +1,7 @@
 //! Erases deleted file content from the data folder: from the content file, older snapshots, the log and its journal.
 //!
 //! Each node erases its own copies after it has applied the deletion. The node writes a snapshot without the content,
-//! and then removes everything that this snapshot replaces.
+//! and then removes everything that this snapshot replaces. The listener key of earlier releases goes the same way.
 
 use std::{
     io,
@@ -72,10 +72,18 @@ impl Eraser {
     async fn erase_history(&self, consensus: &Consensus) {
         loop {
             aligned::sleep(POLL_EVERY).await;
-            let Some(index) = self.erasures.take() else { continue };
+            let has_key = !self.log.is_rebuilt() && consensus.read(Machine::had_listener_key);
+            let Some(index) = self.erasures.take().max(has_key.then(|| consensus.applied_index())) else { continue };
             sleep(self.delay).await;
-            if let Err(error) = self.erase_through(consensus, index).await {
-                tracing::warn!(%error, "deleted file content is still on disk; retrying");
+            let erased = async {
+                self.erase_through(consensus, index).await?;
+                if has_key {
+                    timeout(STEP_TIMEOUT, self.log.rebuild()).await.map_err(stopped)?.map_err(stopped)?;
+                }
+                Ok::<_, ConsensusError>(())
+            };
+            if let Err(error) = erased.await {
+                tracing::warn!(%error, "deleted data is still on disk; retrying");
                 self.erasures.schedule(index);
             }
         }

@@ -37,6 +37,8 @@ pub(crate) struct SledDisk {
     progress_slot: ProgressSlot,
     /// Whether the next sync must erase one of the journal's files.
     erase: Arc<AtomicBool>,
+    /// Whether the next checkpoint must rebuild the database.
+    rebuild: Arc<AtomicBool>,
 }
 
 type ProgressSlot = Arc<OnceLock<ProgressCallback>>;
@@ -87,12 +89,12 @@ impl SledDisk {
     /// should join after dropping the disk.
     pub(crate) fn open(dir: &Path, new: bool) -> Result<(Self, JoinHandle<()>), StoreError> {
         let (database, sync) = Database::open(dir, new)?;
-        let (progress_slot, erase) = (ProgressSlot::default(), Arc::default());
-        let (memtable, writer) =
-            Self::replay(dir, &database, sync, &progress_slot, &erase).map_err(|error| to_store_error(dir, error))?;
+        let (progress_slot, erase, rebuild) = (ProgressSlot::default(), Arc::default(), Arc::default());
+        let (memtable, writer) = Self::replay(dir, &database, sync, &progress_slot, &erase, &rebuild)
+            .map_err(|error| to_store_error(dir, error))?;
         let (flusher, thread) = Flusher::start(writer)
             .map_err(|source| StoreError::Io { what: "starting the thread that syncs the log".into(), source })?;
-        Ok((Self { memtable, database, flusher, progress_slot, erase }, thread))
+        Ok((Self { memtable, database, flusher, progress_slot, erase, rebuild }, thread))
     }
 
     /// Rebuilds the memtable from the journal frames after the last checkpoint, and returns it with the sync function.
@@ -102,6 +104,7 @@ impl SledDisk {
         sync: DatabaseSyncer,
         progress_slot: &ProgressSlot,
         erase: &Arc<AtomicBool>,
+        rebuild: &Arc<AtomicBool>,
     ) -> io::Result<(Arc<Mutex<Memtable>>, flusher::SyncFn)> {
         let (id, checkpoint) = database.journal()?;
         let (journal, found) = Journal::open(dir, id, checkpoint)?;
@@ -116,7 +119,8 @@ impl SledDisk {
                 callback();
             }
         };
-        let mut checkpointer = Checkpointer::start(memtable.clone(), database.clone(), sync, Arc::new(callback))?;
+        let mut checkpointer =
+            Checkpointer::start(memtable.clone(), database.clone(), sync, Arc::new(callback), rebuild.clone())?;
         if found.other > checkpoint {
             let contents = memtable.lock().expect(UNPOISONED).snapshot();
             checkpointer.begin(found.other, contents)?;
@@ -211,6 +215,14 @@ impl Disk for SledDisk {
 
     fn erase_with_next_sync(&self) {
         self.erase.store(true, Ordering::Release);
+    }
+
+    fn rebuild_with_next_erasure(&self) {
+        self.rebuild.store(true, Ordering::Release);
+    }
+
+    fn is_rebuilt(&self) -> bool {
+        self.database.is_rebuilt()
     }
 }
 

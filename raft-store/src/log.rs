@@ -174,6 +174,16 @@ impl LogStore {
         self.sync_and_update(|_| Ok(())).await
     }
 
+    /// See [`Disk::rebuild_with_next_erasure`].
+    pub(crate) async fn rebuild(&self) -> io::Result<()> {
+        self.disk.rebuild_with_next_erasure();
+        self.erase_removed().await
+    }
+
+    pub(crate) fn is_rebuilt(&self) -> bool {
+        self.disk.is_rebuilt()
+    }
+
     /// Syncs the disk and erases old copies of removed cells. See [`Disk::erase_with_next_sync`].
     pub(crate) async fn erase_removed(&self) -> io::Result<()> {
         self.disk.erase_with_next_sync();

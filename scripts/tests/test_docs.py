@@ -17,7 +17,7 @@ CITED_PAGE = re.compile(r"(?:(?<![\w/])|\.\./|autoradio-server/)(docs/[\w/-]+\.m
 LABEL = re.compile(r"(?<!^- )(?<!^\d\. )\*\*([A-Z][a-z]+(?:\s[\w'()-]+){0,4})\*\*", re.MULTILINE)
 # Bold text that has this form, but is no label.
 EMPHASIS = {"Read its notes", "To keep etcd's data"}
-TASK_PAGES = ["getting-started.md", "security.md", "streaming/*.md", "operating/*.md", "migrating/*.md"]
+TASK_PAGES = ["getting-started.md", "security.md", "privacy.md", "streaming/*.md", "operating/*.md", "migrating/*.md"]
 LABEL_SOURCES = ["admin/console/web/**/*.js", "cluster/settings/src/tables/*.rs", "web/public/web/languages/en.json"]
 
 

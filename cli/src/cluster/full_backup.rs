@@ -79,6 +79,12 @@ pub(crate) enum DataCommand {
         #[arg(long)]
         confirm: bool,
     },
+    /// Erase all listener sessions on all nodes now; earlier days keep their totals
+    EraseSessions {
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -188,6 +194,7 @@ impl Session {
                 self.restore_from(file.as_deref(), from.as_deref(), choice, bucket).await
             }
             DataCommand::DeleteExpired { confirm } => self.delete_expired(*confirm).await,
+            DataCommand::EraseSessions { .. } => self.erase_sessions().await,
         }
     }
 

@@ -9,6 +9,9 @@ mod views;
 
 use std::io::{self, Write};
 
+use autoradio_proto::admin::{EraseSessionsReply, EraseSessionsRequest, history_client::HistoryClient};
+use autoradio_text::sanitize;
+use serde_json::json;
 use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
@@ -27,10 +30,28 @@ use super::render;
 use crate::base::{
     error::{CliError, Effect},
     output::{Output, print},
-    session::{Outcome, Session, notify},
+    session::{Connection, Outcome, Session, notify},
 };
 
+/// What `erase-sessions` gives up, and what it does not reach.
+pub(crate) const ERASURE_LOSSES: &str = "Today's listener figures so far, all figures by hour or minute, and the audience \
+    of every play and spot are lost. Royalty reports need those audiences. Earlier days keep their totals. Backups \
+    and the archive keep the sessions that they have.";
+
 impl Session {
+    pub(crate) async fn erase_sessions(&self) -> Result<Outcome, CliError> {
+        let call = async |mut history: HistoryClient<Connection>| history.erase_sessions(EraseSessionsRequest {}).await;
+        let EraseSessionsReply { before_ms, pending_nodes } =
+            self.slow().call("erase-sessions", Effect::Changes, call).await?;
+        let to_text = || match sanitize::line(&pending_nodes.join(", ")) {
+            names if names.is_empty() => format!("Erased the listener sessions on all nodes.\n{ERASURE_LOSSES}\n"),
+            names => format!(
+                "Erased the listener sessions, but not yet on {names}. A node does that by itself when it can.\n{ERASURE_LOSSES}\n"
+            ),
+        };
+        Ok(self.format_outcome(to_text, || json!({"before_ms": before_ms, "pending_nodes": pending_nodes})))
+    }
+
     pub(crate) async fn history(&self, command: &HistoryCommand) -> Result<Outcome, CliError> {
         match command {
             HistoryCommand::Stats(args) => self.stats(args).await,

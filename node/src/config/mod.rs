@@ -189,6 +189,8 @@ impl Config {
             data_dir: self.data_dir.clone(),
             icecast: self.icecast.clone(),
             icecast_listen: self.icecast_listen,
+            has_access_log: self.reporting.access_log.is_some()
+                && self.reporting.log_addresses == reporting::Addresses::Plain,
             max_clients: self.max_clients,
             http_listen: self.http_listen.clone(),
             name: self.name.clone(),

@@ -46,6 +46,7 @@ struct Manifest {
 /// Saves the node's listener and source connections in systemd's store.
 pub(super) async fn save(context: &Context) -> io::Result<()> {
     let mut air = context.http.handover.collect(context.http.logs.clone(), || context.raft.catalog()).await?;
+    air.listener_keys = context.http.access.anonymizer().known_keys();
     let (listeners, sources) = (air.count(Role::Listener), air.count(Role::Source));
     // Skip sockets that come from a systemd socket unit, because systemd keeps them open anyway.
     let own = air.listening.drain(..).filter(|(address, _)| matches!(inherited::tcp_listener(*address), Ok(None)));

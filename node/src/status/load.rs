@@ -29,6 +29,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     let files = [(Recordings::NAME, ctx.recordings.copies()), (Library::NAME, ctx.sources.playout.library().copies())];
     let (space, deliveries) = (ctx.raft.space(), ctx.http.reporter.ledger.report());
     let (available_bytes, needed_bytes, total_bytes) = (space.available_bytes, space.needed_bytes, space.total_bytes);
+    let rtmp_port = ctx.raft.settings().rtmp_port.filter(|port| ctx.http.extra_ports.ports().contains(port));
     let silent = ctx.http.logs.all().into_iter().filter(|live| live.slot().source().is_some_and(|it| it.is_dead_air));
     let mut load = Load {
         sequence: metrics.next_report(),
@@ -67,13 +68,9 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         config_mistakes: ctx.config_mistakes.of_node(),
         icecast_takes_sources: true,
         extra_ports: ctx.http.extra_ports.ports(),
-        rtmp_port: ctx
-            .raft
-            .settings()
-            .rtmp_port
-            .filter(|port| ctx.http.extra_ports.ports().contains(port))
-            .or(ctx.config.rtmp_port()),
+        rtmp_port: rtmp_port.or(ctx.config.rtmp_port()),
         counts_hls: true,
+        listener_keys: ctx.http.access.anonymizer().known_keys(),
         refused: ctx.http.logs.shows().refusals(),
         rejected_sources: metrics.stream.rejections.recent(),
         relay_failures: ctx.http.logs.shows().relay_failures(),

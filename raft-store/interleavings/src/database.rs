@@ -36,6 +36,16 @@ impl Database {
         Ok((Self(simulated_disk::current()), DatabaseSyncer(simulated_disk::current())))
     }
 
+    /// Memory keeps no removed values, so there is never anything to rebuild.
+    pub(crate) fn is_rebuilt(&self) -> bool {
+        self.0.lock().is_ok()
+    }
+
+    pub(crate) fn rebuild(&self, sync: &mut DatabaseSyncer) -> io::Result<io::Result<()>> {
+        sync.0 = self.0.clone();
+        Ok(sync.run())
+    }
+
     pub(crate) fn journal(&self) -> io::Result<(u64, u64)> {
         Ok((1, self.0.lock().expect("no panic").now.checkpoint))
     }

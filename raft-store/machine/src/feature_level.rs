@@ -21,7 +21,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CallerIdentity, Command, Machine, Member, NodeId, Refusal, Response, member};
+use crate::{CallerIdentity, Command, Machine, Member, NodeId, Refusal, Response, file::CHUNKS, member};
 
 /// A feature level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -67,7 +67,8 @@ impl Level {
     /// The level of all changes after `1f058480`. Users can log in on the client port while auth is disabled. `apply`
     /// ends a person's API tokens and signed links with their access, limits an operator of one mount to that mount,
     /// and gives a new mount nothing of a deleted namesake. A mount that becomes private stops playing as a fallback.
-    /// It also adds the cluster setting `trial`, and the alert condition `restart`.
+    /// It destroys the stored listener key. It also adds the cluster settings `trial` and `log-source-addresses`, and the
+    /// alert condition `restart`.
     pub const ELEVENTH: Self = Self(11);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::ELEVENTH;
@@ -226,11 +227,14 @@ impl Machine {
             Some(behind) => Err(too_old(&behind, self.level_of(behind.id), to)),
             None => {
                 if self.level < Level::THIRD && to >= Level::THIRD {
-                    self.store.erase_old_content();
+                    self.store.erase_old_values(CHUNKS);
                     self.audit.redact_entries();
                 }
                 if self.level < Level::EIGHTH && to >= Level::EIGHTH {
                     self.migrate_identities();
+                }
+                if self.level < Level::ELEVENTH && to >= Level::ELEVENTH {
+                    self.destroy_listener_key();
                 }
                 self.level = self.level.max(to);
                 Ok(Response::Done)

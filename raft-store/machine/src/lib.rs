@@ -32,6 +32,7 @@ mod job;
 mod kv;
 mod lb_policy;
 pub mod library;
+mod listener_key;
 mod listening;
 pub mod login;
 mod machine;
@@ -97,6 +98,7 @@ pub use job::{
 };
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
+pub use listener_key::STORED_LISTENER_KEY;
 pub use listening::{
     ACCOUNTS_MAX, Accounts, BANS_MAX, Ban, BanTarget, Bans, LINK_KEY, LinkKey, ListWrite, ListenerAccount, MD5_PREFIX,
     USER_AGENT_BANS_MAX,

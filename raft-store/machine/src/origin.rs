@@ -23,9 +23,9 @@ pub struct Origin {
     pub node: NodeId,
     /// The source's MIME type.
     pub content_type: String,
-    /// The source's address.
+    /// The source's address. An encoder's is empty in the store, and comes from the holder's report (invariant 18).
     pub source: String,
-    /// The source's `User-Agent`.
+    /// The source's `User-Agent`. An encoder's is withheld like its address.
     #[serde(default)]
     pub user_agent: String,
     /// When the source connected, in milliseconds since 1970.
@@ -88,6 +88,27 @@ impl Origin {
             OriginKind::Fallback if self.user_agent == crate::fallback::PLAYOUT => OriginKind::Playout,
             kind => kind,
         }
+    }
+
+    /// This origin without what identifies the person who sends.
+    #[must_use]
+    pub fn without_client(&self) -> Self {
+        match self.kind() {
+            OriginKind::Encoder => Self { source: String::new(), user_agent: String::new(), ..self.clone() },
+            _ => self.clone(),
+        }
+    }
+
+    /// Whether it is an encoder's stored claim, whose holder has not reported the address.
+    #[must_use]
+    pub fn lacks_client(&self) -> bool {
+        self.source.is_empty() && self.kind() == OriginKind::Encoder
+    }
+
+    /// Whether the source has this address, or an unknown one.
+    #[must_use]
+    pub fn may_come_from(&self, address: &str) -> bool {
+        self.lacks_client() || self.source == address
     }
 
     /// The rules of its kind.
@@ -176,7 +197,7 @@ pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: 
         compare: vec![unchanged(key.clone(), expected_mod_revision)],
         success: vec![Op::Put(PutRequest {
             key: key.clone(),
-            value: origin.to_json(),
+            value: origin.without_client().to_json(),
             lease,
             ..PutRequest::default()
         })],

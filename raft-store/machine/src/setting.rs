@@ -107,6 +107,8 @@ pub enum Setting {
     StationLogo,
     /// Whether the cluster keeps away from the original's archive, backups and receivers. A restore turns it on.
     Trial,
+    /// Whether the log has the addresses and user agents of sources.
+    LogSourceAddresses,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -129,7 +131,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 40] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -169,6 +171,7 @@ impl Setting {
         Self::BackupKeep,
         Self::StationLogo,
         Self::Trial,
+        Self::LogSourceAddresses,
     ];
 
     /// The feature level that added the setting. Below it, the audit log shows the setting as a plain key.
@@ -194,7 +197,7 @@ impl Setting {
             | Self::RtmpPort
             | Self::LibraryCache => Level::EIGHTH,
             Self::BinRetention | Self::BackupKeep | Self::StationLogo => Level::NINTH,
-            Self::Trial => Level::ELEVENTH,
+            Self::Trial | Self::LogSourceAddresses => Level::ELEVENTH,
             _ => Level::FIRST,
         }
     }
@@ -253,6 +256,7 @@ impl Setting {
             Self::BinRetention => "bin-retention",
             Self::BackupKeep => "backup-keep",
             Self::Trial => "trial",
+            Self::LogSourceAddresses => "log-source-addresses",
             Self::BackupCredentials => "backup-credentials",
         }
     }
@@ -282,7 +286,7 @@ impl Setting {
             Self::CountryDatabase => "Path, on each server, of the mmdb file that country rules and statistics use",
             Self::AcmeEab => "Key id and HMAC key for a CA that requires external account binding",
             Self::Timezone => "Time zone of the schedule, the console, statistics and reports",
-            Self::History => "Record listener sessions, titles and source sessions",
+            Self::History => "Record listener sessions for statistics. The play log and the timeline are always kept",
             Self::HistoryRetention => "How long individual listener sessions are kept",
             Self::HistoryTotalsRetention => "How long daily listener totals are kept",
             Self::Archive => "S3 bucket and prefix for finished recordings and daily session exports",
@@ -301,6 +305,7 @@ impl Setting {
             Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each server",
             Self::BinRetention => "How long deleted tracks, playlists, shows, episodes, DJs and mounts stay in the bin",
             Self::BackupKeep => "How many runs a backup keeps: the last ones, and the last of each day, week and month",
+            Self::LogSourceAddresses => "Write the addresses and user agents of sources to the log, as fail2ban needs",
             Self::Trial => {
                 "Only read the archive and the backups, and send no alerts or webhooks. A restore turns it on"
             }
@@ -325,6 +330,7 @@ impl Setting {
             | Self::History
             | Self::InsecureLogins
             | Self::Trial
+            | Self::LogSourceAddresses
             | Self::PublicMetrics => ("boolean", String::new()),
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
@@ -415,6 +421,7 @@ impl Setting {
             | Self::History
             | Self::InsecureLogins
             | Self::Trial
+            | Self::LogSourceAddresses
             | Self::PublicMetrics => parse::switch(text),
             Self::AcmeEmail => parse::email(text),
             Self::AcmeDirectory => parse::directory(text),

@@ -72,7 +72,7 @@ impl Machine {
     /// Checks a put below `autoradio/cluster/`.
     fn check_setting(&self, put: &PutRequest) -> Result<(), Refusal> {
         let names_restart = |alerts: Vec<Alert>| alerts.iter().any(|it| it.conditions.contains(&Condition::Restart));
-        if put.key == Setting::Trial.key()
+        if [Setting::Trial, Setting::LogSourceAddresses].iter().any(|setting| put.key == setting.key())
             || put.key == ALERTS_KEY && Alert::list_from_json(&put.value).is_ok_and(names_restart)
         {
             self.require_level(Level::ELEVENTH)?;

@@ -213,6 +213,7 @@ rpc_clients!(
     bin_client::BinClient,
     downloads_client::DownloadsClient,
     episodes_client::EpisodesClient,
+    history_client::HistoryClient,
     library_client::LibraryClient,
     logins_client::LoginsClient,
     ops_client::OpsClient,

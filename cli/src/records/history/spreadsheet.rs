@@ -43,9 +43,11 @@ pub(crate) fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
             row.mean_session_s.to_string(),
         ];
         cells.extend((0..classes.len()).map(|at| number(row.session_lengths.get(at).map(|it| it.sessions))));
+        cells.push(row.unique_is_daily_average.to_string());
         cells
     };
-    write(out, header.chain(classes.iter().map(length_name)).collect(), stats.rows.iter().map(row))
+    let header = header.chain(classes.iter().map(length_name)).chain(["unique_is_daily_average".to_owned()]);
+    write(out, header.collect(), stats.rows.iter().map(row))
 }
 
 /// Writes one row per play.

@@ -68,10 +68,12 @@ pub(crate) struct Figures {
     pub average_listeners: f64,
     /// The highest number of simultaneous listeners.
     pub peak_listeners: Option<u64>,
-    /// The number of distinct listeners.
+    /// The number of distinct listeners in a day.
     pub unique_listeners: Option<u64>,
     /// Whether `unique_listeners` is an estimate.
     pub unique_is_estimate: bool,
+    /// Whether `unique_listeners` is the average of several days.
+    pub unique_is_daily_average: bool,
     /// The number of sessions that began.
     pub sessions: u64,
     /// The mean length of a session.
@@ -119,6 +121,7 @@ impl Figures {
             peak_listeners: row.peak_listeners,
             unique_listeners: row.unique_listeners,
             unique_is_estimate: row.unique_is_estimate,
+            unique_is_daily_average: row.unique_is_daily_average,
             sessions: row.sessions,
             mean_session_s: seconds(row.mean_session_ms),
             episode_plays: row.episode_plays,

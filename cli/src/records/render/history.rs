@@ -49,6 +49,12 @@ pub(crate) fn stats(stats: &Stats, [from, until]: &[String; 2], style: OutputSty
     columns.extend(["HOURS", "AVERAGE", "PEAK", "UNIQUE", "SESSIONS", "MEAN LENGTH"].map(|name| (name, Number)));
     columns.extend(has_bars.then_some(("", Truncated)));
     text += &table(style, &columns, rows);
+    if stats.total.unique_is_daily_average {
+        text += "/day marks the daily average of unique listeners.\n";
+    }
+    if stats.total.unique_is_estimate {
+        text += "~ marks an estimate. After a restart of all nodes, a listener may count twice on that day.\n";
+    }
     if stats.total.sessions > 0 {
         let rows = stats.total.session_lengths.iter().map(|it| length_cells(it, stats.total.sessions)).collect();
         text += "\n";
@@ -71,12 +77,14 @@ fn episodes(stats: &Stats, style: OutputStyle) -> String {
 }
 
 fn cells(key: &str, row: &Figures) -> Vec<String> {
+    let estimate = if row.unique_is_estimate { "~" } else { "" };
+    let average = if row.unique_is_daily_average { "/day" } else { "" };
     vec![
         key.to_owned(),
         format!("{:.2}", row.listener_hours),
         format!("{:.1}", row.average_listeners),
         number(row.peak_listeners),
-        format!("{}{}", if row.unique_is_estimate { "~" } else { "" }, number(row.unique_listeners)),
+        format!("{estimate}{}{average}", number(row.unique_listeners)),
         number(Some(row.sessions)),
         length(row.mean_session_s.round() as u64),
     ]

@@ -185,6 +185,15 @@ class MessagesTest(test_day.DayCase):
     def test_single_server_is_not_warned_about_a_majority(self) -> None:
         expect(self.open("servers/checks").get_by_text("The station has one server")).to_be_visible()
 
+    def test_erasing_sessions_names_the_losses_first(self) -> None:
+        page = self.open("settings/history")
+        press(page, "Erase listener sessions")
+        dialog = page.get_by_role("dialog")
+        expect(dialog).to_contain_text("royalty reports")
+        self.assert_accessible(page)
+        press(dialog, "Erase sessions")
+        expect(page.get_by_text("Erased the listener sessions.")).to_be_visible()
+
     def test_rejected_setting_is_named_by_its_label(self) -> None:
         page = self.open("settings/history")
         press(page, "Edit Keep sessions for")

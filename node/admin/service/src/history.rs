@@ -3,15 +3,16 @@
 //! Every call needs the viewer role, like the live listener counts in `radioctl status`. An operator of some mounts
 //! gets only the history of those.
 
+mod erasure;
 mod timeline;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_history::Replies;
 use autoradio_machine::MountName;
 use autoradio_proto::admin::{
-    CalendarReply, CalendarRequest, HistoryCoverage, ListRecordingsReply, PlaysReply, PlaysRequest, RecordingSpan,
-    RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest, StatsReply, StatsRequest, TimelineReply,
-    TimelineRequest,
+    CalendarReply, CalendarRequest, EraseSessionsReply, EraseSessionsRequest, HistoryCoverage, ListRecordingsReply,
+    PlaysReply, PlaysRequest, RecordingSpan, RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest,
+    StatsReply, StatsRequest, TimelineReply, TimelineRequest,
     history_server::{History, HistoryServer},
 };
 use futures_util::{StreamExt, TryStreamExt};
@@ -79,6 +80,14 @@ impl History for AdminService {
 
     async fn calendar(&self, request: Request<CalendarRequest>) -> Result<Response<CalendarReply>, Status> {
         Ok(Response::new(self.for_viewer(&Requester::of(&request)).await?.history.calendar()))
+    }
+
+    async fn erase_sessions(
+        &self,
+        request: Request<EraseSessionsRequest>,
+    ) -> Result<Response<EraseSessionsReply>, Status> {
+        let asker = Requester::of(&request);
+        erasure::erase(&self.for_owner(&asker).await?, &asker).await.map(Response::new)
     }
 
     async fn stats(&self, request: Request<StatsRequest>) -> Result<Response<Self::StatsStream>, Status> {

@@ -81,6 +81,8 @@ pub struct ClusterSettings {
     /// Whether this cluster may be a copy beside a running original. It then writes to no place that they share, and
     /// sends no messages.
     pub trial: bool,
+    /// Whether the log has the addresses and user agents of sources.
+    pub log_source_addresses: bool,
 }
 
 /// The location of an S3-compatible store, and the key for it.
@@ -185,6 +187,7 @@ impl ClusterSettings {
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
             insecure_logins: text(Setting::InsecureLogins) == "true",
             public_metrics: text(Setting::PublicMetrics) != "false",
+            log_source_addresses: text(Setting::LogSourceAddresses) == "true",
             trial: text(Setting::Trial) == "true",
         }
     }
@@ -254,7 +257,9 @@ pub const fn default_of(setting: Setting) -> &'static str {
         Setting::Hold => "30s",
         Setting::LbPolicy => DEFAULT_LB_POLICY,
         Setting::Autopilot | Setting::History | Setting::PublicMetrics => "true",
-        Setting::SourcesNeedMajority | Setting::InsecureLogins | Setting::Trial => "false",
+        Setting::SourcesNeedMajority | Setting::InsecureLogins | Setting::Trial | Setting::LogSourceAddresses => {
+            "false"
+        }
     }
 }
 

@@ -20,7 +20,7 @@ use crate::{
         restart::RestartLoad,
     },
     replication::lag::LogPosition,
-    reports::{history::HistoryLoad, ledger::Ledger, song::Song},
+    reports::{history::HistoryLoad, ledger::Ledger, listener_keys::ListenerKeys, song::Song},
     settings::ClusterSettings,
     status::{https::HttpsLoad, playing::ChangeTimes, rejected_sources::RejectedSource},
 };
@@ -230,6 +230,8 @@ pub struct Load {
     /// The sources that the node has recently rejected, newest first. Not for public pages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rejected_sources: Vec<RejectedSource>,
+    /// The secret keys with which the node hashes listeners.
+    pub listener_keys: ListenerKeys,
     /// Why the node's last attempts to fetch these relayed mounts failed. Secrets are redacted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub relay_failures: BTreeMap<MountName, String>,

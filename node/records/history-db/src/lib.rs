@@ -6,6 +6,7 @@
 
 mod day_log;
 mod encoding;
+mod erasure;
 mod error;
 mod queries;
 mod query;

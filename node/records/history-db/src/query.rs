@@ -76,10 +76,12 @@ pub struct Figures {
     pub average: f64,
     /// The highest number of simultaneous listeners.
     pub peak: u64,
-    /// The number of distinct listeners.
+    /// The number of distinct listeners in a day.
     pub unique: u64,
-    /// Whether `unique` is an estimate, with a standard error of 0.8 %.
+    /// Whether `unique` is an estimate, because a set was very large, or its key changed during the day.
     pub unique_estimated: bool,
+    /// Whether `unique` is the average of several days that had listeners, rounded up.
+    pub unique_is_average: bool,
     /// The sessions that started in the period.
     pub sessions: u64,
     /// The listening time divided by the number of sessions that were active in the period.

@@ -32,7 +32,23 @@ pub struct Record {
     pub detail: Detail,
 }
 
+/// The start of a link's `transport`, which the earlier hash follows in hex.
+pub(crate) const LINK_PREFIX: &str = "was:";
+/// A link has the id of its connection with this bit set.
+const LINK_ID_BIT: u64 = 1 << 60;
+
 impl Record {
+    /// The record that lets this connection continue a session of `earlier`, the listener's hash under the previous
+    /// key. It is a connection without a length, so every release stores it, and none counts it.
+    #[must_use]
+    pub fn link(&self, earlier: u64) -> Option<Self> {
+        let Detail::Connection(connection) = &self.detail else { return None };
+        let delay = connection.transport.find('-').map_or("", |at| &connection.transport[at..]);
+        let link = Connection { bytes: 0, transport: format!("{LINK_PREFIX}{earlier:x}{delay}"), ..connection.clone() };
+        let (id, mount, start_ms) = (self.id | LINK_ID_BIT, self.mount.clone(), self.start_ms - 1);
+        Some(Self { id, mount, start_ms, end_ms: Some(start_ms), detail: Detail::Connection(link) })
+    }
+
     /// Returns a copy whose text and times are within the limits, and that does not end before it starts.
     pub(crate) fn bounded(&self) -> Self {
         let mut record = self.clone();
@@ -124,7 +140,7 @@ pub struct Order {
 /// A listener's connection to one node. Queries merge consecutive connections into sessions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connection {
-    /// The keyed hash that identifies the listener on every node.
+    /// The keyed hash that identifies the listener on every node, for one day.
     pub listener: u64,
     /// The bytes sent. Only read once the record has ended.
     pub bytes: u64,

@@ -11,6 +11,7 @@ use rusqlite::Connection;
 
 use crate::{
     encoding,
+    erasure::Erasure,
     error::{Error, Result},
     queries::rollup,
     record::{
@@ -32,13 +33,14 @@ pub struct Store {
     writer: WriterId,
     /// The size limit of the latest maintenance step.
     max_bytes: u64,
+    erasure: Erasure,
 }
 
 impl Store {
     /// Opens or creates the database, and migrates it to the current version. `writer` must be new.
     pub fn open(path: impl AsRef<Path>, node: &str, writer: WriterId) -> Result<Self> {
         let db = schema::open_writable(path.as_ref(), schema::MIGRATIONS)?;
-        Ok(Self { db, node: node.to_owned(), writer, max_bytes: u64::MAX })
+        Ok(Self { db, node: node.to_owned(), writer, max_bytes: u64::MAX, erasure: Erasure::default() })
     }
 
     /// Stores this node's new and changed records, and a heartbeat at `now_ms`.
@@ -53,7 +55,7 @@ impl Store {
             seq: old.seq + records.len() as u64 + 1,
             heartbeat_ms: now_ms.clamp(0, MAX_TIME_MS),
         };
-        advance(&transaction, &old, &new, (old.seq + 1..).zip(records))?;
+        advance(&transaction, self.erasure, &old, &new, (old.seq + 1..).zip(records))?;
         Ok(transaction.commit()?)
     }
 
@@ -80,7 +82,7 @@ impl Store {
             heartbeat_ms: heartbeat_ms.clamp(0, MAX_TIME_MS),
         };
         let unseen = batch.records.iter().filter(|(seq, _)| *seq > old.seq);
-        advance(&transaction, &old, &new, unseen.map(|(seq, record)| (*seq, record)))?;
+        advance(&transaction, self.erasure, &old, &new, unseen.map(|(seq, record)| (*seq, record)))?;
         Ok(transaction.commit()?)
     }
 
@@ -93,7 +95,7 @@ impl Store {
         check_space(&transaction, self.max_bytes)?;
         let old = writers::get(&transaction, batch.writer)?.unwrap_or_default();
         let mut lacking = Vec::new();
-        for (seq, record) in &batch.records {
+        for (seq, record) in batch.records.iter().filter(|(_, record)| !self.erasure.covers(record)) {
             if records::seq(&transaction, batch.writer, record.id)?.is_none_or(|stored| stored < *seq) {
                 // An open record that had expired must not last until the writer's latest heartbeat.
                 let end_ms = record.end_ms.or((*seq <= old.seq).then_some(heartbeat_ms));
@@ -107,7 +109,7 @@ impl Store {
             seq: old.seq.max(batch.through),
             heartbeat_ms: reached_ms.map_or(old.heartbeat_ms, |ms| ms.clamp(0, MAX_TIME_MS)),
         };
-        advance(&transaction, &old, &new, lacking.iter().map(|(seq, record)| (*seq, record)))?;
+        advance(&transaction, self.erasure, &old, &new, lacking.iter().map(|(seq, record)| (*seq, record)))?;
         transaction.commit()?;
         Ok(lacking.len() as u64)
     }
@@ -133,16 +135,29 @@ impl Store {
     }
 
     fn store_day(&mut self, bytes: &[u8], is_wanted: fn(&Connection, &SealedDay) -> Result<bool>) -> Result<bool> {
-        let (day, groups): (Day, Vec<Group>) = encoding::decode_received(bytes)?;
+        let (day, mut groups): (Day, Vec<Group>) = encoding::decode_received(bytes)?;
         let offered = SealedDay { start_ms: day.start_ms, end_ms: day.end_ms, listened_ms: Group::overall_ms(&groups) };
         let transaction = self.db.transaction()?;
         if !is_wanted(&transaction, &offered)? {
             return Ok(false);
         }
         check_space(&transaction, self.max_bytes)?;
+        if day.start_ms < self.erasure.before_ms {
+            groups.iter_mut().for_each(|group| group.totals.listeners.forget());
+        }
         days::put(&transaction, &Day { state: State::Sealed, ..day }, groups)?;
         transaction.commit()?;
         Ok(true)
+    }
+
+    /// Stores no more records of listeners that began before `before_ms`. [`Self::erase`] removes the stored ones.
+    pub fn set_erased_ms(&mut self, before_ms: i64) {
+        self.erasure = Erasure { before_ms, cleaned_ms: 0 };
+    }
+
+    /// Does one step of removing those records from the file. Returns whether another step is needed.
+    pub fn erase(&mut self, zone: &TimeZone) -> Result<bool> {
+        self.erasure.step(&mut self.db, zone)
     }
 
     /// Does one step of maintenance: it deletes some expired records, or computes or seals the totals of one day.
@@ -170,6 +185,7 @@ fn check_batch(batch: &Batch) -> Result<()> {
 /// Stores a writer's records and its new state, and drops the cached totals that they change.
 fn advance<'a>(
     db: &Connection,
+    erasure: Erasure,
     old: &WriterState,
     new: &WriterState,
     changes: impl Iterator<Item = (u64, &'a Record)>,
@@ -178,7 +194,7 @@ fn advance<'a>(
     let invalidate =
         |a: i64, b: i64| if a.min(b) < cached_until_ms { days::invalidate(db, a.min(b), a.max(b)) } else { Ok(()) };
     let end_of = |record: &Record| record.end_ms.unwrap_or(old.heartbeat_ms).max(record.start_ms);
-    for (seq, record) in changes {
+    for (seq, record) in changes.filter(|(_, record)| !erasure.covers(record)) {
         let record = record.bounded();
         if cached_until_ms > 0 {
             match records::get(db, new.writer, record.id)? {

@@ -3,6 +3,7 @@
 mod audiences;
 mod copies;
 mod episodes;
+mod erasure;
 mod formats;
 mod interruptions;
 mod model;
@@ -95,6 +96,11 @@ impl Node {
         steps
     }
 
+    fn erase(&mut self, before_ms: i64) {
+        self.store.set_erased_ms(before_ms);
+        assert!((0..1000).any(|_| !self.store.erase(&UTC).unwrap()), "the erasure does not end");
+    }
+
     fn stats(&self, from_ms: i64, until_ms: i64, by: By) -> Stats {
         self.reader.stats(&range(from_ms, until_ms), by, &UTC).unwrap()
     }
@@ -171,6 +177,11 @@ fn with_connection(mut record: Record, change: impl FnOnce(&mut Connection)) -> 
         change(connection);
     }
     record
+}
+
+/// A listener's hash under the key of a day, counted from `T0`.
+fn daily_hash(listener: u64, day: i64) -> u64 {
+    (0x8001 + day.unsigned_abs()) << 48 | listener
 }
 
 fn robot(record: Record) -> Record {

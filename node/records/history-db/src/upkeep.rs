@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The number of records that one step deletes. It keeps the write-ahead log small on a nearly full disk.
-const DELETE_RECORDS: u32 = 5000;
+pub(crate) const DELETE_RECORDS: u32 = 5000;
 /// The number of unused pages that one step returns to the file system.
 const VACUUM_PAGES: u32 = 1000;
 /// Plays and source sessions hold nothing about listeners, and recordings refer to them. They are kept at least this
@@ -88,7 +88,7 @@ fn delete_totals(db: &Connection, before_ms: i64) -> Result<bool> {
 }
 
 /// Seals the oldest day that has raw records, if it ended before `before_ms`.
-fn seal_day(db: &Connection, zone: &TimeZone, before_ms: i64) -> Result<bool> {
+pub(crate) fn seal_day(db: &Connection, zone: &TimeZone, before_ms: i64) -> Result<bool> {
     let expiry = days::expiry(db)?;
     let kinds = [Kind::Connection, Kind::Play, Kind::Source, Kind::Episode, Kind::Insert, Kind::Order];
     let firsts = kinds.map(|kind| scan::first_ms(db, kind, expiry.sessions_ms));

@@ -27,6 +27,7 @@ use tonic::Status;
 use crate::{
     Context,
     copy::{self, Fetcher, serve},
+    erasure,
     error::HistoryError,
     export, gaps, query,
     storage::{self, Database},
@@ -66,6 +67,7 @@ impl History {
         self.supervise("history replicator", |fetcher| copy::replicate(fetcher).boxed());
         self.supervise("history maintenance", |fetcher| storage::maintain(&fetcher.database).boxed());
         self.supervise("history restore", |fetcher| copy::import_backups(fetcher).boxed());
+        self.supervise("history erasure", |fetcher| erasure::erase(&fetcher.database).boxed());
         self.supervise("history gaps", |fetcher| gaps::store(&fetcher.database).boxed());
         self.supervise("history export", |fetcher| export::export(&fetcher.database).boxed());
     }

@@ -14,6 +14,7 @@
 mod context;
 mod copy;
 mod dataset;
+mod erasure;
 mod error;
 mod export;
 mod gaps;
@@ -27,6 +28,7 @@ pub use autoradio_proto::peer::{SourceSession, SourceSessionsReply as SourceSess
 
 pub use self::{
     context::Context,
+    erasure::erase_sessions_before,
     handle::{History, Replies},
     metrics::Metrics,
 };

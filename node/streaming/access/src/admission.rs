@@ -15,6 +15,7 @@ use autoradio_stream::logs::{Grant, Proof};
 
 use crate::{
     Applicant, BanIndex, Context, Denial, Pass,
+    anonymizer::HashKeys,
     applicant::{LOGIN, QUERY_BYTES_MAX},
     backend::Backends,
     countries::{self, Countries},
@@ -41,6 +42,7 @@ pub(crate) struct Inner {
     pub(crate) countries: Countries,
     pub(crate) backends: Backends,
     pub(crate) sessions: Sessions,
+    pub(crate) hash_keys: HashKeys,
     keys: ArcSwapOption<Keys>,
     /// The id of the next listener. It starts at a random value, so that nodes are unlikely to use the same id at the
     /// same time.
@@ -75,6 +77,7 @@ impl Access {
             countries: Countries::default(),
             backends: Backends::default(),
             sessions: Sessions::default(),
+            hash_keys: HashKeys::default(),
             keys: ArcSwapOption::empty(),
             next_id: AtomicU32::new(fastrand::u32(..IDS)),
         }))

@@ -1,120 +1,121 @@
 //! Turns a listener's address into the keyed hash and the country that the history stores.
 //!
-//! The key is in the replicated store, so that all nodes compute the same hash. It is never written to the history's
-//! files, because anyone with the key could reverse a hash by trying all IPv4 addresses.
+//! Anyone with the key could reverse a hash by trying all IPv4 addresses. So the key changes daily, and exists only in
+//! the nodes' memory (invariant 18).
 
-use std::{net::IpAddr, sync::Arc};
+mod schedule;
 
-use arc_swap::ArcSwapOption;
-use autoradio_cluster::{
-    raft::RaftError,
-    trust::{self, TrustError},
+use std::{
+    net::IpAddr,
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
-use autoradio_icy::head::first_chars;
-use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, RangeRequest, TxnRequest};
-use autoradio_stream::logs::AGENT_CHARS_MAX;
-use bytes::Bytes;
-use data_encoding::HEXLOWER;
-use ring::hmac;
 
+use arc_swap::ArcSwap;
+use autoradio_cluster::trust::{self, TrustError};
+use autoradio_machine::Machine;
+use autoradio_placement::reports::listener_keys::{DailyKey, ListenerKeys};
+
+use self::schedule::{HashKey, Schedule};
 use crate::{Access, rules::Country};
 
-/// The store key of the secret. The whole value is the HMAC key, so no version has to parse it.
-const SECRET_KEY: &str = "autoradio/jobs/history/secret";
+/// How long nodes that start together need to learn each other's new keys.
+const AGREEMENT_MS: u64 = 3_000;
 
-/// Why the secret could not be created.
-#[derive(Debug, thiserror::Error)]
-pub enum SecretError {
-    /// The system's random number generator failed.
-    #[error(transparent)]
-    Random(#[from] TrustError),
-    /// The cluster did not accept the write.
-    #[error(transparent)]
-    Store(#[from] RaftError),
+/// The keys that this node knows, and those that it uses.
+#[derive(Default)]
+pub(crate) struct HashKeys {
+    known: Mutex<ListenerKeys>,
+    schedule: ArcSwap<Schedule>,
 }
 
-/// Computes the anonymous facts about a listener.
-pub struct Anonymizer {
-    access: Access,
-    key: ArcSwapOption<hmac::Key>,
+/// A listener's hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListenerHash {
+    /// The hash under the key of the requested time.
+    pub hash: u64,
+    /// The hash under the key before it, if that has just been replaced.
+    pub earlier: Option<u64>,
+}
+
+/// Computes the anonymous facts about a listener. Cheap to clone.
+#[derive(Clone)]
+pub struct Anonymizer(Access);
+
+impl Access {
+    /// This node's anonymizer.
+    #[must_use]
+    pub fn anonymizer(&self) -> Anonymizer {
+        Anonymizer(self.clone())
+    }
 }
 
 impl Anonymizer {
-    /// Creates an anonymizer that has no key until [`Self::load_secret`] finds one.
+    fn keys(&self) -> &HashKeys {
+        &self.0.0.hash_keys
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ListenerKeys> {
+        self.keys().known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The keys for the load report, and for the next process.
     #[must_use]
-    pub fn new(access: Access) -> Self {
-        Self { access, key: ArcSwapOption::empty() }
+    pub fn known_keys(&self) -> ListenerKeys {
+        self.lock().clone()
     }
 
-    /// Reads the secret from this node's copy of the store. Returns whether the store has one.
-    pub fn load_secret(&self) -> bool {
-        let request = RangeRequest { key: SECRET_KEY.into(), ..RangeRequest::default() };
-        let found = self.access.0.ctx.raft.read(|machine| machine.range(&request));
-        let Some(secret) = found.ok().and_then(|found| found.kvs.into_iter().next()) else { return false };
-        self.key.store(Some(Arc::new(hmac::Key::new(hmac::HMAC_SHA256, &secret.value))));
-        true
+    /// Takes over the keys of the previous process.
+    pub fn resume(&self, keys: ListenerKeys) {
+        *self.lock() = keys;
     }
 
-    /// Stores a random secret, unless another node has stored one first.
+    /// Agrees with the other nodes' reports on the keys, and forgets old ones. Call it once a second.
     ///
     /// # Errors
-    /// The random number generator failed, or the cluster has no majority.
-    pub async fn create_secret(&self) -> Result<(), SecretError> {
-        // The audit log hides JSON fields that are named `secret`.
-        let value = format!(r#"{{"version":1,"secret":"{}"}}"#, HEXLOWER.encode(&trust::random::<32>()?));
-        let (key, range_end) = (Bytes::from(SECRET_KEY), Bytes::new());
-        let put = PutRequest { key: key.clone(), value: value.into(), ..PutRequest::default() };
-        let is_missing = Compare { key, range_end, result: CompareResult::Equal, target: CompareTarget::Create(0) };
-        let txn = TxnRequest { compare: vec![is_missing], success: vec![Op::Put(put)], failure: vec![] };
-        self.access.0.ctx.raft.propose(Command::Txn(txn)).await?;
+    /// The random number generator failed.
+    pub fn refresh(&self, now_ms: u64, today: &Range<u64>) -> Result<(), TrustError> {
+        let (raft, view) = (&self.0.0.ctx.raft, self.0.0.ctx.view.now());
+        let spare = [trust::random()?, trust::random()?].map(|secret| DailyKey { made_ms: now_ms, secret });
+        let others = view.loads.values().map(|report| &report.load.listener_keys);
+        let [current, next] = self.lock().agree(others, today, spare);
+        let is_alone = view.catalog.members.keys().eq([&view.me]);
+        let is_agreed = is_alone || (now_ms.abs_diff(current.made_ms) >= AGREEMENT_MS && raft.claims().is_informed());
+        let [current, next] = match raft.read(Machine::stored_listener_key) {
+            // The upgrade has not destroyed it yet, so other nodes still use it.
+            Some(secret) => [HashKey::stored(&secret), HashKey::stored(&secret)],
+            None if is_agreed => [current, next].map(|key| HashKey::daily(&key.secret)),
+            None => return Ok(()),
+        };
+        let schedule = &self.keys().schedule;
+        schedule.store(Arc::new(schedule.load().updated(now_ms, current, (today.end, next))));
         Ok(())
     }
 
-    /// Whether a secret has been loaded.
+    /// Whether there is a key.
     #[must_use]
-    pub fn has_secret(&self) -> bool {
-        self.key.load().is_some()
+    pub fn is_ready(&self) -> bool {
+        !self.keys().schedule.load().is_empty()
     }
 
-    /// The listener's hash, or `None` if no secret has been loaded.
+    /// When the key last changed, for as long as the earlier key is known.
     #[must_use]
-    pub fn hash(&self, ip: IpAddr, user_agent: &str) -> Option<u64> {
-        self.key.load().as_deref().map(|key| listener_hash(key, ip, user_agent))
+    pub fn last_change_ms(&self, now_ms: u64) -> Option<u64> {
+        self.keys().schedule.load().last_change_ms(now_ms)
+    }
+
+    /// The hashes of a listener who connected at `start_ms`, or `None` if there is no key yet.
+    #[must_use]
+    pub fn hash(&self, ip: IpAddr, user_agent: &str, start_ms: u64) -> Option<ListenerHash> {
+        self.keys().schedule.load().hash(ip, user_agent, start_ms)
     }
 
     /// The address's country code, if the country database has one.
     #[must_use]
     pub fn country(&self, ip: IpAddr) -> Option<[u8; 2]> {
-        match self.access.0.countries.of(ip) {
+        match self.0.0.countries.of(ip) {
             Country::Code(code) => Some(code),
             Country::Unknown | Country::NoDatabase => None,
-        }
-    }
-}
-
-/// Returns 63 bits, because SQLite's integers are signed.
-fn listener_hash(key: &hmac::Key, ip: IpAddr, user_agent: &str) -> u64 {
-    // The ways of listening truncate the user agent at different lengths. This is the shortest of them.
-    let text = format!("{} {}", ip.to_canonical(), first_chars(user_agent, AGENT_CHARS_MAX));
-    hmac::sign(key, text.as_bytes()).as_ref().iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte)) >> 1
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn hash(secret: &str, ip: &str, agent: &str) -> u64 {
-        listener_hash(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), ip.parse().unwrap(), agent)
-    }
-
-    /// Stored hashes are compared with those of later versions. Python's `hmac` computed the expected value.
-    #[test]
-    fn hash_is_stable_and_depends_on_secret_address_and_agent() {
-        let known = hash("k", "192.0.2.1", "VLC/3");
-        assert_eq!(known, 92_444_400_184_853_143);
-        assert_eq!(known, hash("k", "::ffff:192.0.2.1", "VLC/3"));
-        for other in [hash("l", "192.0.2.1", "VLC/3"), hash("k", "192.0.2.2", "VLC/3"), hash("k", "192.0.2.1", "mpv")] {
-            assert_ne!(known, other);
         }
     }
 }

@@ -19,7 +19,7 @@ mod rules;
 mod sessions;
 
 pub use admission::{Access, Screening};
-pub use anonymizer::{Anonymizer, SecretError};
+pub use anonymizer::{Anonymizer, ListenerHash};
 pub use applicant::Applicant;
 pub use context::{Config, Context};
 pub use denial::Denial;

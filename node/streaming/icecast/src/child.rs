@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{executable::Program, threads};
+use super::{error_log, executable::Program, threads};
 use crate::state::{SharedState, State};
 
 /// The first and the longest delay before Icecast is restarted. The first delay exceeds the one-second interval of load
@@ -141,6 +141,10 @@ impl ChildSupervisor {
         if let Err(error) = self.write_config().await {
             return RunOutcome::Exited(format!("cannot write the configuration: {error}"));
         }
+        let log = match self.start_logs().await {
+            Ok(log) => log,
+            Err(error) => return RunOutcome::Exited(format!("cannot create the error log: {error}")),
+        };
         self.state.set(State::Starting);
         let (mut child, _keeper) = match spawn_with_parent_thread(self.program.command()).await {
             Ok(pair) => pair,
@@ -150,7 +154,7 @@ impl ChildSupervisor {
         let last = LastLine::default();
         // Both tasks end when the child's pipes close.
         let out = child.stdout.take().map(|pipe| tokio::spawn(log_output(NAME, pipe, last.clone())));
-        let err = child.stderr.take().map(|pipe| tokio::spawn(log_output(NAME, pipe, last.clone())));
+        let err = child.stderr.take().map(|pipe| tokio::spawn(error_log::copy(pipe, log.into())));
         let ended = self.watch(&mut child).await;
         for reader in [out, err].into_iter().flatten() {
             // Wait only briefly for the remaining output, because a grandchild process might hold the pipe open.
@@ -161,12 +165,7 @@ impl ChildSupervisor {
         }
         match ended {
             RunOutcome::Exited(reason) => {
-                // Use the last line of Icecast's output, or else of its log. Icecast prints configuration errors, but
-                // logs later errors.
-                let last_line = match last.get() {
-                    line if line.is_empty() => self.last_log_line().await,
-                    line => Some(line),
-                };
+                let last_line = self.last_log_line().await.or(Some(last.get()).filter(|line| !line.is_empty()));
                 RunOutcome::Exited(last_line.map_or(reason.clone(), |last_line| format!("{reason} ({last_line})")))
             }
             other => other,
@@ -177,6 +176,11 @@ impl ChildSupervisor {
     async fn write_config(&mut self) -> io::Result<()> {
         let (program, text) = (self.program.clone(), self.config.latest());
         tokio::task::spawn_blocking(move || program.write_config(&text)).await.map_err(io::Error::other)?
+    }
+
+    async fn start_logs(&mut self) -> io::Result<std::fs::File> {
+        let (program, text) = (self.program.clone(), self.config.value());
+        tokio::task::spawn_blocking(move || program.start_logs(&text)).await.map_err(io::Error::other)?
     }
 
     async fn last_log_line(&self) -> Option<String> {

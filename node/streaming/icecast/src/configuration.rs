@@ -128,6 +128,7 @@ pub(super) fn configuration(config: &Config, share: &str, target: &Target, input
         base_dir: share.to_owned(),
         // Icecast's working directory.
         log_dir: ".".to_owned(),
+        has_access_log: config.has_access_log,
         web_root: format!("{share}/web"),
         admin_root: format!("{share}/admin"),
     };

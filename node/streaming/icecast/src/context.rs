@@ -18,6 +18,8 @@ pub struct Config {
     pub icecast: ProgramMode,
     /// The local Icecast's address.
     pub icecast_listen: SocketAddr,
+    /// Whether Icecast writes an access log, which has plain addresses.
+    pub has_access_log: bool,
     /// The maximum number of listeners.
     pub max_clients: u32,
     /// The addresses of the HTTP server.

@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{self, Read, Seek},
+    os::unix::fs::OpenOptionsExt,
     path::PathBuf,
 };
 
@@ -21,6 +22,7 @@ pub(super) const PROGRAMS: [&str; 2] = ["icecast2", "icecast"];
 const CONFIG_FILE: &str = "icecast.xml";
 /// Icecast's error log, in the child's directory.
 const LOG_FILE: &str = "error.log";
+const ACCESS_LOG_FILE: &str = "access.log";
 /// How many bytes are read from the end of the error log.
 const MAX_LOG_TAIL: u64 = 4_096;
 /// The maximum length of a quoted log line, in characters.
@@ -54,6 +56,18 @@ impl Program {
         // Every start writes the files again, so they need no sync.
         let options = Options { mode: Some(0o600), owner: self.user.as_ref(), ..Options::UNSYNCED };
         atomic_file::replace(&self.dir.join(name), text.as_bytes(), options)
+    }
+
+    /// Replaces the logs of earlier runs by an empty error log. An access log stays only if `config` asks for one.
+    pub(super) fn start_logs(&self, config: &str) -> io::Result<fs::File> {
+        let unwanted = [ACCESS_LOG_FILE, "access.log.old"].into_iter().filter(|_| !config.contains(">access.log<"));
+        for name in unwanted.chain([LOG_FILE, "error.log.old"]) {
+            match fs::remove_file(self.dir.join(name)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        fs::File::options().write(true).create_new(true).mode(0o600).open(self.dir.join(LOG_FILE))
     }
 
     /// The last line of the error log, where Icecast records why it exited.

@@ -10,6 +10,7 @@ mod admin;
 mod child;
 mod configuration;
 mod context;
+mod error_log;
 mod executable;
 mod feed;
 mod feeds;

@@ -120,6 +120,7 @@ fn node_config(dir: &Path, icecast_listen: SocketAddr) -> Config {
         http_listen: Vec::new(),
         icecast: ProgramMode::Auto,
         icecast_listen,
+        has_access_log: false,
         max_clients: 1_000,
         places: Default::default(),
     }

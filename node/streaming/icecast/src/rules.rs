@@ -125,6 +125,8 @@ pub struct IcecastConfig {
     pub base_dir: String,
     /// Where the log files go; must be writable by Icecast's user.
     pub log_dir: String,
+    /// Whether the access log goes to a file there.
+    pub has_access_log: bool,
     /// Icecast's web pages.
     pub web_root: String,
     /// Icecast's admin pages.
@@ -173,8 +175,9 @@ pub fn icecast_xml(
         doc.leaf("fileserve", "1");
         paths(doc, config, catalog, relays);
         doc.element("logging", &[], |doc| {
-            doc.leaf("accesslog", "access.log");
-            doc.leaf("errorlog", "error.log");
+            // A dash stands for standard error, which the node filters.
+            doc.leaf("accesslog", if config.has_access_log { "access.log" } else { "-" });
+            doc.leaf("errorlog", "-");
             doc.leaf("loglevel", "3");
             // Limit the log's size, in KiB. The limit is small because nothing rotates the logs in this directory.
             doc.leaf("logsize", "10000");

@@ -2,6 +2,7 @@
 //! log lines and status entries is limited.
 
 use std::{
+    collections::VecDeque,
     net::IpAddr,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
@@ -22,6 +23,7 @@ const ENTRIES_PER_CLIENT_MAX: usize = 4;
 /// The maximum length of a rejected request's path. The next constant limits the length of the reason.
 const TARGET_BYTES_MAX: usize = 100;
 const REASON_BYTES_MAX: usize = 250;
+const USER_BYTES_MAX: usize = 64;
 /// Repeats of a rejection are logged as one line per interval.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of new rejections that are logged per [`LOG_INTERVAL`]. One further log line reports how many
@@ -32,6 +34,8 @@ const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of tracked clients that sent no password and may still retry with one. Above this limit, requests
 /// without a password are not recorded.
 const CHALLENGES_MAX: usize = 64;
+/// A rejection belongs to a login that was at most this long before it.
+const LOGIN_TIMEOUT: Duration = CHALLENGE_TIMEOUT;
 const NO_CREDENTIALS: &str = "the encoder sent no user name and password";
 
 /// This node's recently rejected sources. Clones share the record.
@@ -42,7 +46,7 @@ impl Rejections {
     /// Records and logs a rejection. `target` is the requested path or port. `reason` must not contain a password.
     pub fn record(&self, target: &str, from: IpAddr, reason: &str) {
         let line = self.table().record(shown_target(target), from, reason, Instant::now());
-        line.iter().for_each(log);
+        self.log(line.as_slice());
     }
 
     /// Records a request without credentials. It counts as a rejection only if no credentials follow.
@@ -50,21 +54,22 @@ impl Rejections {
         self.table().challenge(target, from, Instant::now());
     }
 
-    /// Records that the client has sent credentials, right or wrong.
-    pub(crate) fn record_credentials(&self, target: &str, from: IpAddr) {
-        self.table().challenges.retain(|it| it.from != from || it.target != target);
+    /// Records that the client has sent credentials, right or wrong. `user` is empty if they name none.
+    pub(crate) fn record_credentials(&self, target: &str, from: IpAddr, user: &str) {
+        self.table().note_login(target, from, user, Instant::now());
     }
 
     /// Logs the repeated rejections that are due, and forgets old ones. Call it once a second.
-    pub(crate) fn poll(&self, catalog: &Catalog) {
+    pub(crate) fn poll(&self, catalog: &Catalog, logs_addresses: bool) {
+        self.table().logs_addresses = logs_addresses;
         // Check whether the client is on air, because it may have sent its credentials to another node. The cluster's
         // DNS name has several addresses.
         let is_on_air = |target: &str, from: IpAddr| {
             let claim = MountName::parse(target).ok().and_then(|name| catalog.origins.get(&name));
-            claim.is_some_and(|claim| claim.origin.source == from.to_string())
+            claim.is_some_and(|claim| claim.origin.may_come_from(&from.to_string()))
         };
         let (lines, omitted) = self.table().poll(is_on_air, Instant::now());
-        lines.iter().for_each(log);
+        self.log(&lines);
         if omitted > 0 {
             tracing::info!(count = omitted, "more sources were refused, but they are not logged individually");
         }
@@ -77,13 +82,18 @@ impl Rejections {
         self.table().entries.iter().rev().map(|entry| entry.report(entry.count, now)).collect()
     }
 
+    /// The user name stays out of the log, because people type their password into that field by mistake.
+    fn log(&self, lines: &[RejectedSource]) {
+        let logs_addresses = self.table().logs_addresses;
+        for line in lines {
+            let from = logs_addresses.then(|| tracing::field::display(&line.from));
+            tracing::info!(mount = %line.target, from, count = line.count, "source refused: {}", line.reason);
+        }
+    }
+
     fn table(&self) -> MutexGuard<'_, Table> {
         self.0.lock().expect("no code panics while holding the lock on rejections")
     }
-}
-
-fn log(line: &RejectedSource) {
-    tracing::info!(mount = %line.target, from = %line.from, count = line.count, "source refused: {}", line.reason);
 }
 
 /// Returns the target as the log and the status show it. A path that looks like a URL with a login is replaced, because
@@ -100,6 +110,8 @@ struct Entry {
     target: String,
     from: IpAddr,
     reason: String,
+    /// The user name of the last attempt.
+    user: String,
     count: u64,
     /// The rejections that no log line has counted yet.
     unlogged: u64,
@@ -110,7 +122,14 @@ struct Entry {
 impl Entry {
     fn report(&self, count: u64, now: Instant) -> RejectedSource {
         let (target, from, reason) = (self.target.clone(), self.from.to_string(), self.reason.clone());
-        RejectedSource { target, from, reason, count, age_s: now.duration_since(self.last).as_secs() }
+        RejectedSource {
+            target,
+            from,
+            reason,
+            user: self.user.clone(),
+            count,
+            age_s: now.duration_since(self.last).as_secs(),
+        }
     }
 }
 
@@ -128,6 +147,9 @@ struct Table {
     /// Ordered by the last rejection, oldest first.
     entries: Vec<Entry>,
     challenges: Vec<Challenge>,
+    /// The recent logins with their user names, oldest first.
+    logins: VecDeque<(Challenge, String)>,
+    logs_addresses: bool,
     /// When the current log interval began, and how many new rejections it has logged.
     interval: Option<(Instant, u32)>,
     /// The number of rejections that were dropped from the table before they were counted in a log line.
@@ -137,17 +159,21 @@ struct Table {
 impl Table {
     fn record(&mut self, target: String, from: IpAddr, reason: &str, now: Instant) -> Option<RejectedSource> {
         let reason = bounded_text(reason, REASON_BYTES_MAX);
+        let login = self.logins.iter().rfind(|(it, _)| it.from == from && it.target == target);
+        let user = login.filter(|(it, _)| now.duration_since(it.at) < LOGIN_TIMEOUT).map(|(_, user)| user.clone());
+        let user = user.unwrap_or_default();
         let known = self.entries.iter().position(|it| it.from == from && it.target == target && it.reason == reason);
         if let Some(index) = known {
             let entry = self.entries.remove(index);
-            self.entries.push(Entry { count: entry.count + 1, unlogged: entry.unlogged + 1, last: now, ..entry });
+            self.entries.push(Entry { count: entry.count + 1, unlogged: entry.unlogged + 1, last: now, user, ..entry });
             return None;
         }
         self.make_room();
         let (_, logged) = self.interval.get_or_insert((now, 0));
         let is_logged = *logged < LOGGED_MAX;
         *logged += u32::from(is_logged);
-        let entry = Entry { target, from, reason, count: 1, unlogged: u64::from(!is_logged), last: now, logged: now };
+        let entry =
+            Entry { target, from, reason, user, count: 1, unlogged: u64::from(!is_logged), last: now, logged: now };
         let line = is_logged.then(|| entry.report(1, now));
         self.entries.push(entry);
         line
@@ -160,6 +186,15 @@ impl Table {
             let index = self.entries.iter().position(is_crowding).unwrap_or(0);
             self.omitted += self.entries.remove(index).unlogged;
         }
+    }
+
+    fn note_login(&mut self, target: &str, from: IpAddr, user: &str, now: Instant) {
+        self.challenges.retain(|it| it.from != from || it.target != target);
+        if self.logins.len() >= CHALLENGES_MAX {
+            self.logins.pop_front();
+        }
+        let login = Challenge { target: shown_target(target), from, at: now };
+        self.logins.push_back((login, bounded_text(user, USER_BYTES_MAX)));
     }
 
     fn challenge(&mut self, target: &str, from: IpAddr, now: Instant) {
@@ -229,9 +264,18 @@ mod tests {
     fn request_without_credentials_counts_only_if_none_follow() {
         let rejections = Rejections::default();
         (1..=3).for_each(|number| rejections.record_challenge("/a", client(number)));
-        rejections.record_credentials("/a", client(1));
+        rejections.record_credentials("/a", client(1), "source");
         let (lines, _) = rejections.table().poll(|_, from| from == client(2), Instant::now() + CHALLENGE_TIMEOUT);
         assert_eq!(lines.iter().map(|line| line.from.as_str()).collect::<Vec<_>>(), ["192.0.2.3"]);
+    }
+
+    #[test]
+    fn rejection_names_the_user_that_its_client_tried() {
+        let rejections = Rejections::default();
+        rejections.record_credentials("/a", client(1), "Anna\n");
+        rejections.record_credentials("/a", client(2), "bob");
+        (1..=3).for_each(|number| rejections.record("/a", client(number), "wrong"));
+        assert_eq!(Vec::from_iter(rejections.recent().into_iter().map(|it| it.user)), ["", "bob", "Anna"]);
     }
 
     #[test]

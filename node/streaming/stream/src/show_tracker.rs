@@ -35,5 +35,5 @@ fn poll(ctx: &Context, changes: &mut ChangeTracker) {
     shows.set_change_times(changes.observe(&view, &logs, ctx.clock.now_ms()));
     let catalog = ctx.raft.catalog();
     shows.retain(&catalog);
-    ctx.metrics.rejections.poll(&catalog);
+    ctx.metrics.rejections.poll(&catalog, ctx.raft.settings().log_source_addresses);
 }

@@ -17,6 +17,7 @@ mod own_ca;
 mod own_etc;
 mod process;
 pub mod release;
+mod seizure;
 mod service_manager;
 mod testbed;
 mod timing;
@@ -36,6 +37,7 @@ pub use numbered_mp3::{NumberedListener, NumberedSource, ReconnectingSource, Run
 pub use own_ca::OwnCa;
 pub use own_etc::own_etc;
 pub use process::{CpuTime, raise_priority, resident_kib};
+pub use seizure::Seizure;
 pub use testbed::{Host, Job, Link, Testbed, program};
 pub use timing::record_time;
 pub use tones::{Tone, detect_tones};

@@ -14,6 +14,7 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName, Revision};
+use autoradio_placement::reports::listener_keys::ListenerKeys;
 use autoradio_stream::logs::{ListenerHandle, MountLogs};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -57,6 +58,9 @@ pub struct HandoverState {
     pub revision: Revision,
     pub(crate) mounts: BTreeMap<MountName, Bytes>,
     pub(crate) connections: Vec<Connection>,
+    /// The keys of the listener history. With new ones, a single node would count its listeners twice.
+    #[serde(default)]
+    pub listener_keys: ListenerKeys,
     /// The connections' sockets, in the same order as `connections`.
     #[serde(skip)]
     pub sockets: Vec<OwnedFd>,
@@ -160,7 +164,7 @@ fn save(mut parked: Vec<ParkedConnection>, logs: &MountLogs, revision: Revision)
         in_use.iter().map(|live| Ok((live.name().clone(), encode(&live.save())?))).collect::<io::Result<_>>()?;
     parked.sort_by_key(|parked| parked.connection.role);
     let (connections, sockets) = parked.into_iter().map(|parked| (parked.connection, parked.socket)).unzip();
-    Ok(HandoverState { revision, mounts, connections, sockets, listening: Vec::new() })
+    Ok(HandoverState { revision, mounts, connections, sockets, ..HandoverState::default() })
 }
 
 /// Serializes a value for the next process.

@@ -119,7 +119,7 @@ pub(crate) struct Requests {
 impl Requests {
     pub(crate) fn new(context: Context) -> Self {
         Self {
-            anonymizer: Anonymizer::new(context.access.clone()),
+            anonymizer: context.access.anonymizer(),
             context,
             calls: FairLimiter::new(CALLS_MAX),
             plain_lists: FairLimiter::new(PLAIN_LISTS_MAX),
@@ -171,7 +171,7 @@ impl Requests {
             }
             let cache = self.playback_of(mount);
             let mut cache = cache.lock().await;
-            let candidate = Candidate { track, repeat_ms, listener: self.listener_hash(mount, ip).await?, paused };
+            let candidate = Candidate { track, repeat_ms, listener: self.listener_hash(mount, ip)?, paused };
             self.store(mount, candidate, &mut cache).await
         };
         timeout(TIMEOUT, submit).await.map_err(|error| failed(mount, &error))?
@@ -223,13 +223,10 @@ impl Requests {
 
     /// Hashes the client's network with the history's key, which all nodes share. The mount is hashed too, so that the
     /// result matches neither the history nor another mount's list.
-    async fn listener_hash(&self, mount: &MountName, ip: IpAddr) -> Result<u64, Refusal> {
-        if !self.anonymizer.load_secret() {
-            self.anonymizer.create_secret().await.map_err(|error| failed(mount, &error))?;
-            self.anonymizer.load_secret();
-        }
+    fn listener_hash(&self, mount: &MountName, ip: IpAddr) -> Result<u64, Refusal> {
         let text = format!("{} {mount}", NetworkPrefix::home(ip));
-        self.anonymizer.hash(Ipv4Addr::UNSPECIFIED.into(), &text).ok_or_else(|| failed(mount, &"no hash key"))
+        let hashed = self.anonymizer.hash(Ipv4Addr::UNSPECIFIED.into(), &text, self.context.now_ms());
+        hashed.map(|it| it.hash).ok_or_else(|| failed(mount, &"the node has just started, and has no hash key"))
     }
 
     /// The write fails if the queue has changed since it was read, and the request is then judged again.

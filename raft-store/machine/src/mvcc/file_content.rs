@@ -20,10 +20,11 @@ impl Mvcc {
         self.erase(replaced.collect());
     }
 
-    /// Erases the content of every chunk that was deleted or overwritten earlier.
-    pub(crate) fn erase_old_content(&mut self) {
-        let from = (Bytes::from_static(CHUNKS.as_bytes()), Revision::MIN);
-        let old = self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| is_file_chunk(key));
+    /// Erases every deleted or overwritten value of the keys with this prefix.
+    pub(crate) fn erase_old_values(&mut self, prefix: &'static str) {
+        let from = (Bytes::from_static(prefix.as_bytes()), Revision::MIN);
+        let old =
+            self.older.range(from..).map(|(place, _)| place).take_while(|(key, _)| key.starts_with(prefix.as_bytes()));
         self.erase(old.cloned().collect());
     }
 

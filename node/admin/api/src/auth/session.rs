@@ -218,7 +218,10 @@ async fn throttled(
     let is_wrong = |login: &Result<Login, Status>| {
         login.as_ref().is_err_and(|status| matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied))
     };
-    let login = api.context.raft.guesses().run(name, from, check, is_wrong).await.map_err(|throttled| {
+    let raft = &api.context.raft;
+    // Any other name may be a DJ's, with or without a typing error.
+    let logs_address = raft.read(|machine| machine.auth_user(name).is_some()) || raft.settings().log_source_addresses;
+    let login = raft.guesses().run(name, from, logs_address, check, is_wrong).await.map_err(|throttled| {
         let detail = format!("{throttled}. An owner can log in at once with: radioctl console");
         Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).with_code("throttled").retry_after(throttled.wait_s)
     })?;

@@ -1,7 +1,8 @@
 //! Listener statistics and the play log.
 
 use autoradio_proto::admin::{
-    HistoryCoverage, PlayInfo, PlaysRequest, StatsReply, StatsRequest, history_server::History, stats_request::Grouping,
+    EraseSessionsReply, EraseSessionsRequest, HistoryCoverage, PlayInfo, PlaysRequest, StatsReply, StatsRequest,
+    history_server::History, stats_request::Grouping,
 };
 use axum::extract::State;
 use futures_util::TryStreamExt;
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::params::MountPath;
+use super::{change::Writer, params::MountPath};
 use crate::{
     auth::Login,
     web::{Api, Json, Page, Paging, Path, Problem, Query},
@@ -20,7 +21,7 @@ const DEFAULT_RANGE_MS: u64 = 24 * 3_600_000;
 const PLAYS_MAX: usize = 120_000;
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(get_stats)).routes(routes!(list_plays))
+    OpenApiRouter::default().routes(routes!(get_stats)).routes(routes!(list_plays)).routes(routes!(erase_sessions))
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -95,6 +96,17 @@ async fn get_stats(
         all.total = reply.total.or(all.total);
     }
     Ok(Json(all))
+}
+
+/// Erase all listener sessions
+///
+/// Earlier days keep their totals. Today's figures so far, the figures by hour and the audiences of plays are lost.
+#[utoipa::path(
+    delete, path = "/listener-sessions", tag = "history",
+    responses((status = 200, description = "The nodes that have not finished yet", body = EraseSessionsReply))
+)]
+async fn erase_sessions(State(api): State<Api>, Writer(login): Writer) -> Result<Json<EraseSessionsReply>, Problem> {
+    Ok(Json(api.admin.erase_sessions(login.request(EraseSessionsRequest {})).await?.into_inner()))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]

@@ -61,6 +61,11 @@ pub struct Login {
     authenticated_ms: u64,
 }
 
+/// What the audit log notes as the origin of a change. A DJ is a source, whose address reaches no disk (invariant 18).
+pub(super) fn audited_address(subject: &Subject, from: IpAddr) -> String {
+    if matches!(subject, Subject::Dj { .. }) { "HTTP API".into() } else { from.to_string() }
+}
+
 impl Login {
     /// Looks up the session with this secret. Returns `None` if it is unknown or has expired.
     pub(super) fn of_session(machine: &Machine, secret: &Secret, from: IpAddr, now_ms: u64) -> Option<Self> {
@@ -74,7 +79,7 @@ impl Login {
             Subject::Dj { mount, name } => (LoginKind::Dj, name, ("dj", Vec::new()), Some(mount.clone())),
         };
         Some(Self {
-            requester: Requester::by_login(hash.clone(), from.to_string()),
+            requester: Requester::by_login(hash.clone(), audited_address(&session.subject, from)),
             kind,
             name: name.clone(),
             role: role.to_owned(),

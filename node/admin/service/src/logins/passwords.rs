@@ -94,7 +94,7 @@ async fn choose_and_log_in(
     proof: Proof,
     from: IpAddr,
 ) -> Result<Option<Login>, Status> {
-    let caller = Requester::trusted(subject.audit_name(), from.to_string());
+    let caller = Requester::trusted(subject.audit_name(), super::identity::audited_address(&subject, from));
     let chosen = match &subject {
         Subject::User(user) => choose(raft, &caller, user, password, proof).await?,
         Subject::Dj { mount, name } => Box::pin(choose_as_dj(raft, &caller, mount, name, password, &proof)).await?,

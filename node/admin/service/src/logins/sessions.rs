@@ -10,11 +10,12 @@ use autoradio_machine::{
 use autoradio_proto::failure;
 use autoradio_text::{Action, advise};
 use tonic::Status;
+use tracing::field::display;
 
 use super::{
     authenticate::find,
     end_ms,
-    identity::Login,
+    identity::{Login, LoginKind},
     prepare_to_issue,
     secret::{Secret, SecretKind, random_text},
 };
@@ -102,7 +103,8 @@ pub(super) async fn start(
     }
     let login = find(raft, |machine| Login::of_session(machine, &secret, from, created_ms)).await?;
     if let Some(login) = &login {
-        tracing::info!(name = ?login.name, kind = login.kind.as_str(), %from, "console login");
+        let from = if login.kind == LoginKind::Dj { raft.source_detail(from) } else { Some(display(from)) };
+        tracing::info!(name = ?login.name, kind = login.kind.as_str(), from, "console login");
     }
     Ok(login)
 }

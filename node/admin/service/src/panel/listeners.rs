@@ -18,6 +18,6 @@ pub(super) async fn list(call: &PanelRequest, mount: &MountName) -> Vec<Listener
 pub(super) async fn apply_action(call: &PanelRequest, mount: &MountName, action: Action) -> Result<u32, Status> {
     let result = connected_listeners::apply_action(&call.context, mount, &action).await;
     let affected = result.as_ref().ok();
-    tracing::info!(%mount, from = %call.client.address, ?action, affected, "applied an admin panel command to listeners");
+    tracing::info!(%mount, from = call.context.raft.source_detail(call.client.address), ?action, affected, "applied an admin panel command to listeners");
     result
 }

@@ -51,7 +51,7 @@ pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Resu
         let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
             return Ok(Login {
-                asker: Requester::panel((*name).clone(), from.to_string()),
+                asker: Requester::panel((*name).clone(), "an admin panel".to_owned()),
                 mounts: user_mounts()
                     .filter(|(_, other)| other.password_hash == mount.password_hash)
                     .map(|(name, _)| (*name).clone())

@@ -167,7 +167,8 @@ pub fn rehash_if_generated(hash: &str, password: &str) -> Option<String> {
 }
 
 /// Whether the password has the length, alphabet and variety of a generated one.
-fn looks_generated(password: &str) -> bool {
+#[must_use]
+pub fn looks_generated(password: &str) -> bool {
     let has = |kind: fn(&u8) -> bool| password.bytes().any(|byte| kind(&byte));
     password.len() == LENGTH
         && password.bytes().all(|byte| ALPHABET.contains(&byte))

@@ -67,6 +67,7 @@ impl GuessLimiter {
         &self,
         account: &str,
         from: IpAddr,
+        logs_address: bool,
         check: impl Future<Output = T>,
         is_wrong: impl FnOnce(&T) -> bool,
     ) -> Result<T, Throttled> {
@@ -75,7 +76,10 @@ impl GuessLimiter {
         let result = check.await;
         if is_wrong(&result) {
             // The name is not logged, because people type their password into that field by mistake.
-            tracing::info!(%from, "login rejected: wrong name or password");
+            tracing::info!(
+                from = logs_address.then(|| tracing::field::display(from)),
+                "login rejected: wrong name or password"
+            );
         } else {
             self.lock().refund(attempt, Instant::now());
         }

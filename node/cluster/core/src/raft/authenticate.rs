@@ -75,7 +75,7 @@ impl RaftHandle {
             };
             let hashes = [hash.as_str()];
             let check = password::match_login(&hashes, password, Some(from));
-            let checked = self.guesses().run(name, from, check, |checked| matches!(checked, Ok(None))).await?;
+            let checked = self.guesses().run(name, from, true, check, |checked| matches!(checked, Ok(None))).await?;
             match checked.map_err(|_| RaftError::Busy)? {
                 Some(_) => Ok(revision),
                 None => Err(refused(AuthRefusal::Failed)),

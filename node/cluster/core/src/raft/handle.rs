@@ -400,6 +400,12 @@ impl RaftHandle {
         Arc::new(ClusterSettings { zone_rules: catalog.zone_rules, ..settings })
     }
 
+    /// A log field for a source's address or user agent. It is left out unless `log-source-addresses` is set.
+    #[must_use]
+    pub fn source_detail<T: std::fmt::Display>(&self, detail: T) -> Option<tracing::field::DisplayValue<T>> {
+        self.settings().log_source_addresses.then(|| tracing::field::display(detail))
+    }
+
     /// The cluster settings given in this node's options.
     #[must_use]
     pub fn configured_settings(&self) -> &Settings {

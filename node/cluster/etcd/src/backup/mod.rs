@@ -7,6 +7,7 @@ mod bolt;
 mod file;
 mod first_format;
 mod header;
+mod listener_key;
 mod nightly;
 mod read;
 mod records;

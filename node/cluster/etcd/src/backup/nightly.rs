@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 
-use super::{Backup, Position};
+use super::{Backup, Position, listener_key};
 use crate::context::Context;
 
 /// The subfolder of the data folder that holds the nightly snapshots.
@@ -31,6 +31,9 @@ const FIRST_POLL_DELAY: Duration = Duration::from_secs(20);
 /// The hour (UTC) at which the daily snapshot becomes due. This hour falls at night in most of Europe.
 const HOUR: i8 = 2;
 
+/// The file in the data folder that shows that no snapshot has the listener key any more.
+const CLEANED_MARK: &str = "backups-without-key";
+
 const PREFIX: &str = "autoradio-";
 const SUFFIX: &str = ".snapshot";
 
@@ -38,17 +41,21 @@ const SUFFIX: &str = ".snapshot";
 pub fn run_nightly_backups(context: Context) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let keep = usize::try_from(context.config.nightly_snapshots).unwrap_or(usize::MAX);
-        if keep == 0 {
-            return;
-        }
         let mut wait = FIRST_POLL_DELAY;
         while context.stop.run_until_cancelled(tokio::time::sleep(jittered(wait))).await.is_some() {
-            wait = POLL_INTERVAL;
             if !context.life.ready() {
                 continue;
             }
-            let (raft, dir) = (context.raft.clone(), context.config.data_dir.join(FOLDER));
-            match tokio::task::spawn_blocking(move || write_if_due(&raft, &dir, keep)).await {
+            // The end of an upgrade must not go unnoticed for long.
+            if context.raft.read(Machine::stored_listener_key).is_none() {
+                wait = POLL_INTERVAL;
+            }
+            let (raft, data_dir) = (context.raft.clone(), context.config.data_dir.clone());
+            let work = move || {
+                overwrite_listener_key(&raft, &data_dir)?;
+                if keep == 0 { Ok(None) } else { write_if_due(&raft, &data_dir.join(FOLDER), keep) }
+            };
+            match tokio::task::spawn_blocking(work).await {
                 Ok(Ok(None)) => {}
                 Ok(Ok(Some(bytes))) => tracing::info!(bytes, "wrote the nightly snapshot"),
                 Ok(Err(error)) => tracing::warn!(%error, "cannot write the nightly snapshot; retrying"),
@@ -56,6 +63,16 @@ pub fn run_nightly_backups(context: Context) -> BoxFuture<'static, ()> {
             }
         }
     })
+}
+
+/// Cleans the earlier snapshots, once after the upgrade.
+fn overwrite_listener_key(raft: &RaftHandle, data_dir: &Path) -> io::Result<()> {
+    let (dir, mark) = (data_dir.join(FOLDER), data_dir.join(CLEANED_MARK));
+    if !raft.read(Machine::had_listener_key) || mark.try_exists()? {
+        return Ok(());
+    }
+    names(&dir, DateTime::MAX)?.iter().try_for_each(|name| listener_key::overwrite(&dir.join(name)))?;
+    std::fs::write(mark, "")
 }
 
 /// Writes the snapshot if it is due, and returns its size in bytes.

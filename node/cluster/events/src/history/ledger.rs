@@ -15,6 +15,9 @@ pub(super) const ENDED_MAX: usize = 65_536;
 /// Short listener parts may fill only half of the queue, so that a flood from many addresses leaves room for the others.
 const ENDED_SHORT_MAX: usize = ENDED_MAX / 2;
 
+/// An open part is split this long after a change of the key. Its end can be dated back, but by less.
+const SPLIT_DELAY_MS: u64 = 60_000;
+
 /// A part's details, before its listener is anonymized.
 #[derive(Clone, Debug)]
 pub(super) enum Details {
@@ -37,6 +40,10 @@ pub(super) struct Entry {
     pub(super) start_ms: u64,
     pub(super) end_ms: Option<u64>,
     pub(super) details: Details,
+    /// The time before this belongs to a part that was split off.
+    split_ms: u64,
+    /// Whether this is such a part, whose bytes are unknown.
+    pub(super) is_split_off: bool,
 }
 
 /// The content of one batch.
@@ -51,8 +58,10 @@ pub(super) struct Changes {
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    /// `None` while the history is off.
     run: Option<u64>,
+    pub(super) omits_listeners: bool,
+    /// The last change of the key at which the open parts were split.
+    split_ms: u64,
     /// No part of the current run starts before this time, because an earlier run covers the time before it.
     run_start_ms: u64,
     last_number: u64,
@@ -73,7 +82,12 @@ impl Ledger {
     }
 
     pub(super) fn has_listeners(&self) -> bool {
-        !self.waiting.is_empty() || self.open.values().chain(&self.ended).any(Entry::is_listening)
+        !self.omits_listeners
+            && (!self.waiting.is_empty() || self.open.values().chain(&self.ended).any(Entry::is_listening))
+    }
+
+    fn omits(&self, entry: &Entry) -> bool {
+        self.omits_listeners && entry.is_listening()
     }
 
     /// Begins a run. Its first batch reports every open part again, from `from_ms` on.
@@ -86,18 +100,37 @@ impl Ledger {
         for entry in self.open.values_mut().chain(self.waiting.values_mut()).chain(&mut self.ended) {
             entry.start_ms = entry.start_ms.saturating_add_signed(by_ms);
             entry.end_ms = entry.end_ms.map(|end_ms| end_ms.saturating_add_signed(by_ms));
+            entry.split_ms = if entry.split_ms == 0 { 0 } else { entry.split_ms.saturating_add_signed(by_ms) };
         }
         self.allowances = Allowances::default();
     }
 
-    pub(super) fn stop_run(&mut self) {
-        (self.run, self.ended, self.lost) = (None, Vec::new(), 0);
+    /// Splits the listeners' parts at a change of the key, so that each has one hash and lies in that hash's day.
+    pub(super) fn split_listeners(&mut self, change_ms: u64, now_ms: u64) {
+        let mut parts = Vec::from_iter(self.ended.iter_mut().filter_map(|entry| entry.split_off(change_ms)));
+        let mut shortened = Vec::new();
+        if self.is_running()
+            && now_ms >= change_ms + SPLIT_DELAY_MS
+            && mem::replace(&mut self.split_ms, change_ms) != change_ms
+        {
+            for entry in self.open.values_mut() {
+                if let Some(part) = entry.split_off(change_ms) {
+                    parts.push(part);
+                    shortened.extend((entry.number <= self.reported_number).then(|| entry.clone()));
+                }
+            }
+        }
+        for part in &mut parts {
+            self.last_number += 1;
+            part.number = self.last_number;
+        }
+        self.ended.extend(parts.into_iter().chain(shortened));
     }
 
     pub(super) fn open(&mut self, mount: MountName, start_ms: u64, details: Details, now_ms: u64) -> u64 {
         self.last_number += 1;
         let number = self.last_number;
-        let entry = Entry { number, mount, start_ms, end_ms: None, details };
+        let entry = Entry { number, mount, start_ms, end_ms: None, details, split_ms: 0, is_split_off: false };
         let parts = if entry.is_admitted(&mut self.allowances, 0, now_ms) { &mut self.open } else { &mut self.waiting };
         parts.insert(number, entry);
         number
@@ -106,7 +139,8 @@ impl Ledger {
     pub(super) fn close(&mut self, number: u64, end_ms: u64, sent_bytes: u64, now_ms: u64) {
         let waiting = self.waiting.remove(&number);
         let has_waited = waiting.is_some();
-        let Some(mut entry) = waiting.or_else(|| self.open.remove(&number)).filter(|_| self.is_running()) else {
+        let entry = waiting.or_else(|| self.open.remove(&number));
+        let Some(mut entry) = entry.filter(|entry| self.is_running() && !self.omits(entry)) else {
             return;
         };
         let length_ms = end_ms.saturating_sub(entry.start_ms);
@@ -145,7 +179,8 @@ impl Ledger {
                 self.waiting.insert(number, entry);
             }
         }
-        entries.iter_mut().for_each(|entry| entry.clip(self.run_start_ms));
+        entries.retain(|entry| !self.omits(entry));
+        entries.iter_mut().for_each(|entry| entry.clip(self.run_start_ms.max(entry.split_ms)));
         Some(Changes { run, entries, lost: mem::take(&mut self.lost), omitted: mem::take(&mut self.omitted) })
     }
 }
@@ -166,6 +201,16 @@ impl Entry {
     /// Whether the part may be recorded, given that it has lasted `length_ms`.
     fn is_admitted(&self, allowances: &mut Allowances, length_ms: u64, now_ms: u64) -> bool {
         self.client().is_none_or(|client| allowances.admit(client.ip, length_ms, now_ms))
+    }
+
+    /// Takes a listener's time before `at_ms` out of a part that goes on after it.
+    fn split_off(&mut self, at_ms: u64) -> Option<Self> {
+        let start_ms = self.start_ms.max(self.split_ms);
+        let crosses = start_ms < at_ms && self.end_ms.is_none_or(|end_ms| at_ms < end_ms);
+        (crosses && matches!(self.details, Details::Listening { .. })).then(|| {
+            self.split_ms = at_ms;
+            Self { start_ms, end_ms: Some(at_ms), split_ms: 0, is_split_off: true, ..self.clone() }
+        })
     }
 
     /// Removes the time before `from_ms`, and that time's share of the bytes.
@@ -218,6 +263,25 @@ mod tests {
             ledger.close(neighbour, 40_000, 0, 40_000);
             assert_eq!(counts(&mut ledger, 40_000), (1, 0, 0));
         }
+    }
+
+    #[test]
+    fn parts_are_split_at_a_change_of_the_key() {
+        let mut ledger = started();
+        let [staying, leaving, gone] = [1, 2, 3].map(|address| listen(&mut ledger, address, 0, 1_000));
+        ledger.take(2_000).unwrap();
+        let mut take = |closed: &[(u64, u64)], now_ms: u64| {
+            closed.iter().for_each(|(number, end_ms)| ledger.close(*number, *end_ms, 0, now_ms));
+            ledger.split_listeners(5_000, now_ms);
+            Vec::from_iter(ledger.take(now_ms).unwrap().entries.iter().map(|it| (it.number, it.start_ms, it.end_ms)))
+        };
+        assert_eq!(
+            take(&[(leaving, 6_000), (gone, 4_000)], 7_000),
+            [(leaving, 5_000, Some(6_000)), (gone, 1_000, Some(4_000)), (4, 1_000, Some(5_000))]
+        );
+        assert_eq!(take(&[], 65_000), [(5, 1_000, Some(5_000)), (staying, 5_000, None)]);
+        assert_eq!(take(&[], 70_000), []);
+        assert_eq!(take(&[(staying, 80_000)], 80_000), [(staying, 5_000, Some(80_000))]);
     }
 
     #[test]

@@ -29,15 +29,18 @@ const PROBABLE_END_TIMEOUT_MS: u64 = 5_000;
 pub trait Identify: Send + Sync {
     /// Whether the cluster's hash key is known. Until it is, a listener's part keeps all changes queued.
     fn is_ready(&self) -> bool;
-    /// Anonymizes a listener. Returns `None` for a client that is not a listener, such as a node's own relay.
-    fn identity(&self, client: &Client) -> Option<Identity>;
+    /// When the key last changed, for as long as the earlier key is known.
+    fn last_key_change_ms(&self, now_ms: u64) -> Option<u64>;
+    /// Anonymizes a listener with the key of `start_ms`. Returns `None` for a client that is not a listener, such as a
+    /// node's own relay.
+    fn identity(&self, client: &Client, start_ms: u64) -> Option<Identity>;
     /// The mount's current byte rate, or 0 if it is unknown.
     fn bytes_per_s(&self, mount: &MountName) -> u32;
 }
 
 /// Collects a node's observations in a bounded queue. No method does IO or waits for a task that does. Cheap to clone.
 ///
-/// The observer always tracks the open parts, but queues changes only between [`Self::start`] and [`Self::stop`].
+/// The observer always tracks the open parts, but queues changes only after [`Self::start`].
 #[derive(Clone, Default)]
 pub struct Observer(Arc<Shared>);
 
@@ -116,16 +119,15 @@ impl Observer {
 
     /// Begins a new run, whose first batch reports all open parts again. No part of the run starts before `from_ms`.
     ///
-    /// Pass 0 when the process starts, and [`Self::now_ms`] when the history is switched on. If a batch could not be
-    /// stored, pass the `alive_ms` of the last batch that was stored.
+    /// Pass 0 when the process starts, and otherwise the `alive_ms` of the last batch that was stored.
     pub fn start(&self, from_ms: u64) {
         let run = RandomState::new().hash_one(Timestamp::now()) >> 1;
         self.with(|ledger| ledger.start_run(run, from_ms));
     }
 
-    /// Ends the run, and discards the changes that were not drained.
-    pub fn stop(&self) {
-        self.with(Ledger::stop_run);
+    /// Leaves listeners out of all further batches, or takes them in again. Start a new run afterwards.
+    pub fn omit_listeners(&self, omits: bool) {
+        self.with(|ledger| ledger.omits_listeners = omits);
     }
 
     /// Takes the changes since the previous call. Returns `None` if no run is started, or a listener awaits the hash key.
@@ -137,6 +139,9 @@ impl Observer {
         let (changes, alive_ms) = self.with(|ledger| {
             let must_wait = identify.is_none() && ledger.has_listeners();
             let now_ms = self.now_ms();
+            if let Some(change_ms) = identify.and_then(|identify| identify.last_key_change_ms(now_ms)) {
+                ledger.split_listeners(change_ms, now_ms);
+            }
             if must_wait { None } else { Some((ledger.take(now_ms)?, now_ms)) }
         })?;
         if changes.omitted > 0 && self.0.omission_log.is_due() {
@@ -211,16 +216,18 @@ impl Observer {
 }
 
 fn anonymize(
-    Entry { number, mount, start_ms, end_ms, details }: Entry,
+    Entry { number, mount, start_ms, end_ms, details, is_split_off, .. }: Entry,
     identify: Option<&dyn Identify>,
 ) -> Option<Part> {
     let subject = match details {
         Details::Listening { client, way, bytes } => {
-            let (identity, bytes_per_s) = (identify?.identity(&client)?, identify?.bytes_per_s(&mount));
+            let (identity, bytes_per_s) = (identify?.identity(&client, start_ms)?, identify?.bytes_per_s(&mount));
+            let length_ms = end_ms.map_or(0, |end_ms| end_ms - start_ms);
+            let bytes = if is_split_off { u64::from(bytes_per_s) * length_ms / 1_000 } else { bytes };
             Subject::Listening(Listening { identity, way, bytes, bytes_per_s })
         }
         Details::Episode(request) => {
-            Subject::Episode { listener: identify?.identity(&request.0)?.listener, episode: request.1 }
+            Subject::Episode { listener: identify?.identity(&request.0, start_ms)?.listener, episode: request.1 }
         }
         Details::Play(play) => Subject::Play(*play),
         Details::Source(source) => Subject::Source(*source),

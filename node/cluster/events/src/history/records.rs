@@ -98,8 +98,10 @@ pub struct Listening {
 /// Everything that the history knows about a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// A keyed hash of the address and the user agent, below 2^63. It is the same on every node and for every mount.
+    /// A keyed hash of the address and the user agent. For a day, it is the same on every node and for every mount.
     pub listener: u64,
+    /// The hash under the previous key, if that has just been replaced. It lets a session continue.
+    pub earlier: Option<u64>,
     /// The player family, such as `VLC`.
     pub player: &'static str,
     /// The ISO 3166 country code in capitals, if a country database knows the address.

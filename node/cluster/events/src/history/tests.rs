@@ -9,8 +9,12 @@ impl Identify for Anonymous {
         true
     }
 
-    fn identity(&self, _: &Client) -> Option<Identity> {
-        Some(Identity { listener: 7, player: "VLC", country: None })
+    fn last_key_change_ms(&self, _: u64) -> Option<u64> {
+        None
+    }
+
+    fn identity(&self, _: &Client, _: u64) -> Option<Identity> {
+        Some(Identity { listener: 7, earlier: None, player: "VLC", country: None })
     }
 
     fn bytes_per_s(&self, _: &MountName) -> u32 {
@@ -83,12 +87,13 @@ fn new_run_reports_open_parts_again_without_the_earlier_time() {
 }
 
 #[test]
-fn nothing_is_queued_while_history_is_off() {
+fn no_listener_is_queued_while_listeners_are_omitted() {
     let observer = started();
-    observer.stop();
+    observer.omit_listeners(true);
     let _stays = listen(&observer, 1_000);
     drop(listen(&observer, 1_500));
-    assert_eq!(observer.drain(), None);
+    assert_eq!(drained(&observer), []);
+    observer.omit_listeners(false);
     observer.start(2_000);
     assert_eq!(drained(&observer), [(2_000, None, 0)]);
 }

@@ -121,10 +121,13 @@ impl Announcer {
         let before = self.origins.take().unwrap_or_else(|| now.clone());
         // Emit no events for a source that claims its mount again after an upgrade or a lost lease, because that source
         // never went off air.
-        let without_epoch = |claim: &Claim| Origin { epoch: None, ..Origin::clone(&claim.origin) };
+        let without_epoch = |claim: &Claim| Origin { epoch: None, ..claim.origin.without_client() };
         for (mount, old) in before.iter() {
-            if now.get(mount).is_some_and(|new| new.epoch != old.epoch && without_epoch(new) == without_epoch(old)) {
-                now.insert(mount.clone(), old.clone());
+            if let Some(new) =
+                now.get(mount).filter(|new| new.epoch != old.epoch && without_epoch(new) == without_epoch(old))
+            {
+                let origin = Origin { epoch: old.origin.epoch, ..Origin::clone(&new.origin) };
+                now.insert(mount.clone(), Claim { epoch: old.epoch, origin: origin.into() });
             }
         }
         self.origins = Some(now.clone());

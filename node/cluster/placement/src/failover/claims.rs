@@ -30,6 +30,9 @@ pub struct ClaimReport {
     /// The claim that the node holds. Its [`Origin::epoch`] is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Arc<Origin>>,
+    /// An encoder's claim that the node is storing. It is not in force, but has the address that the store lacks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proposed: Option<Arc<Origin>>,
     /// The node has released all its claims up to this epoch, even if one of them is still in the store.
     pub released: u64,
     /// The store's revision when the node began to transcode this mount. Set only while the node transcodes without a
@@ -97,6 +100,14 @@ impl ClaimInputs {
             && self.reports.values().filter_map(|reports| reports.get(mount)).any(is_later)
     }
 
+    /// A stored claim as its holder reports it, or as another node relays that.
+    fn reported(&self, mount: &MountName, claim: &Claim) -> Option<&Arc<Origin>> {
+        let holder = self.reports.get(&claim.origin.node);
+        let reports = holder.into_iter().chain(self.reports.values()).filter_map(|reports| reports.get(mount));
+        let mut origins = reports.flat_map(|report| [&report.held, &report.proposed, &report.relayed]).flatten();
+        origins.find(|origin| (origin.node, origin.epoch) == (claim.origin.node, Some(claim.epoch)))
+    }
+
     fn origins(&self, stored: &Catalog) -> SharedMap<MountName, Claim> {
         let mut origins = stored.origins.clone();
         for (mount, claim) in &stored.origins {
@@ -104,6 +115,10 @@ impl ClaimInputs {
             let is_released = report.is_some_and(|report| report.released >= claim.epoch);
             if self.is_gone(claim.origin.node) || is_released || self.was_replaced(stored, mount, claim) {
                 origins.remove(mount);
+            } else if claim.origin.lacks_client()
+                && let Some(origin) = self.reported(mount, claim)
+            {
+                origins.insert(mount.clone(), Claim { epoch: claim.epoch, origin: origin.clone() });
             }
         }
         for (node, mount, report) in self.current(stored) {

@@ -73,7 +73,8 @@ impl HolderResponse {
 /// of the old connection is known.
 #[must_use]
 pub fn may_be_reconnect(holder: &Origin, newcomer: &Origin) -> bool {
-    (&holder.dj, &holder.source, &holder.user_agent) == (&newcomer.dj, &newcomer.source, &newcomer.user_agent)
+    let is_same_client = (&holder.source, &holder.user_agent) == (&newcomer.source, &newcomer.user_agent);
+    holder.dj == newcomer.dj && (is_same_client || (holder.lacks_client() && newcomer.kind() == OriginKind::Encoder))
 }
 
 /// Whether a newcomer is certainly the holder's own source: both number their frames, and have the same sender id.
@@ -191,7 +192,8 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
     claim.is_none_or(|claim| {
         let present = &claim.origin;
         // The challenger never completed its takeover, so the claim still belongs to this source.
-        let is_own = (present.node, &present.source, &present.dj) == (source.node, &source.source, &source.dj);
+        let is_own = (present.node, &present.dj, present.kind()) == (source.node, &source.dj, source.kind())
+            && present.may_come_from(&source.source);
         present.rank() < source.rank()
             || is_own
             || !(is_alive(view, present.node) || is_received(view, mount, claim.epoch))

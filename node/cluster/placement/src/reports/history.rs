@@ -36,4 +36,6 @@ pub struct HistoryLoad {
     /// The estimated time until a replica that is filling is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fill_s: Option<u64>,
+    /// The node has erased the listener sessions from before this time.
+    pub erased_ms: u64,
 }

@@ -2,5 +2,6 @@
 
 pub mod history;
 pub mod ledger;
+pub mod listener_keys;
 pub mod load_change;
 pub mod song;

@@ -20,6 +20,9 @@ pub struct RejectedSource {
     pub from: String,
     /// Why the source was rejected, as a phrase.
     pub reason: String,
+    /// The user name that the source tried last. Empty if it sent none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub user: String,
     /// How often the source was rejected.
     pub count: u64,
     /// The time since the last rejection, in seconds.
@@ -36,9 +39,10 @@ pub fn sentences(view: &ClusterView) -> Vec<String> {
 }
 
 fn sentence(node: &str, rejected: &RejectedSource) -> String {
-    let RejectedSource { target, from, reason, count, age_s } = rejected;
+    let RejectedSource { target, from, reason, user, count, age_s } = rejected;
+    let user = if user.is_empty() { String::new() } else { format!(" It gave the user name {user:?}.") };
     let times = if *count > 1 { format!("{count} times, last ") } else { String::new() };
-    format!("{node} rejected a source for {target} from {from} ({times}{age_s} s ago): {reason}.")
+    format!("{node} rejected a source for {target} from {from} ({times}{age_s} s ago): {reason}.{user}")
 }
 
 #[cfg(test)]
@@ -48,8 +52,9 @@ mod tests {
     #[test]
     fn sentence_counts_only_repeated_rejections() {
         let (target, from, reason) = ("/a".into(), "192.0.2.1".into(), "wrong password".into());
-        let once = RejectedSource { target, from, reason, count: 1, age_s: 4 };
+        let once = RejectedSource { target, from, reason, user: String::new(), count: 1, age_s: 4 };
         assert_eq!(sentence("n1", &once), "n1 rejected a source for /a from 192.0.2.1 (4 s ago): wrong password.");
-        assert!(sentence("n1", &RejectedSource { count: 3, ..once }).contains("(3 times, last 4 s ago)"));
+        let again = sentence("n1", &RejectedSource { count: 3, user: "anna".into(), ..once });
+        assert!(again.ends_with("(3 times, last 4 s ago): wrong password. It gave the user name \"anna\"."), "{again}");
     }
 }

@@ -8,7 +8,7 @@ use rusqlite::Connection;
 use super::rollup;
 use crate::{
     error::{Error, Result},
-    query::{By, Coverage, MAX_STATS_ROWS, Selection, Stats, StatsRow},
+    query::{By, Coverage, Figures, MAX_STATS_ROWS, Selection, Stats, StatsRow},
     rules::{
         calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS},
         totals::{Dimension, Group, Grouping, Totals},
@@ -23,6 +23,8 @@ use crate::{
 /// The totals of a minute, an hour or a day, or of the part of it that lies in the selection.
 pub(crate) struct Period {
     pub label: String,
+    /// The start of its day.
+    pub day_ms: i64,
     pub from_ms: i64,
     pub until_ms: i64,
     pub groups: Vec<Group>,
@@ -54,7 +56,13 @@ pub(crate) fn each_period(
         }
         if day.state == State::Sealed || (day.state == State::Cached && whole) {
             let groups = days::groups(db, &day, groupings, mount)?;
-            visit(Period { label: day.date, from_ms: day.start_ms, until_ms: day.end_ms, groups });
+            visit(Period {
+                label: day.date,
+                day_ms: day.start_ms,
+                from_ms: day.start_ms,
+                until_ms: day.end_ms,
+                groups,
+            });
             continue;
         }
         let (labels, bounds) = divide(&day, from_ms, until_ms, step_ms, zone)?;
@@ -62,7 +70,8 @@ pub(crate) fn each_period(
         let computed = if is_empty { Vec::new() } else { rollup::periods(db, &bounds, groupings, mount)? };
         let mut computed = computed.into_iter();
         for (label, range) in labels.into_iter().zip(bounds.windows(2)) {
-            visit(Period { label, from_ms: range[0], until_ms: range[1], groups: computed.next().unwrap_or_default() });
+            let groups = computed.next().unwrap_or_default();
+            visit(Period { label, day_ms: day.start_ms, from_ms: range[0], until_ms: range[1], groups });
         }
     }
     Ok(Coverage { expired_before_ms })
@@ -87,24 +96,49 @@ fn divide(
     Ok((labels, bounds))
 }
 
-/// The sum of consecutive periods.
+/// The sum of consecutive periods. Listeners can be told apart only within a day, so they are counted day by day.
 #[derive(Default)]
 struct Sum {
     range: Option<(i64, i64)>,
+    /// Its listeners are those of the day that starts at `day_ms`.
     totals: Totals,
+    day_ms: i64,
+    /// The number of earlier days that had listeners.
+    days: u64,
+    daily_uniques: u64,
+    is_estimate: bool,
 }
 
 impl Sum {
     fn add(&mut self, period: &Period, totals: Option<&Totals>) {
+        if std::mem::replace(&mut self.day_ms, period.day_ms) != period.day_ms {
+            self.end_day();
+        }
         if let Some(totals) = totals {
             self.totals.append(totals, self.range.is_none());
         }
         self.range = Some((self.range.map_or(period.from_ms, |range| range.0), period.until_ms));
     }
 
-    fn into_row(self, key: String) -> StatsRow {
-        let (from_ms, until_ms) = self.range.unwrap_or_default();
-        StatsRow { key, from_ms, until_ms, figures: self.totals.into_figures(until_ms - from_ms) }
+    fn end_day(&mut self) {
+        let (count, is_estimate) = std::mem::take(&mut self.totals.listeners).count();
+        self.days += u64::from(count > 0);
+        self.daily_uniques += count;
+        self.is_estimate |= is_estimate;
+    }
+
+    /// A part of `whole`, such as a country, has its range and its number of days.
+    fn into_row(mut self, key: String, whole: Option<&Self>) -> StatsRow {
+        self.end_day();
+        let ((from_ms, until_ms), days) =
+            (whole.unwrap_or(&self).range.unwrap_or_default(), whole.unwrap_or(&self).days);
+        let figures = Figures {
+            unique: self.daily_uniques.div_ceil(days.max(1)),
+            unique_estimated: self.is_estimate,
+            unique_is_average: days > 1,
+            ..self.totals.into_figures(until_ms - from_ms)
+        };
+        StatsRow { key, from_ms, until_ms, figures }
     }
 }
 
@@ -139,7 +173,7 @@ pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZ
     };
     let (mut rows, mut total) = (Vec::new(), Sum::default());
     let mut current: Option<(String, Sum)> = None;
-    let mut groups: BTreeMap<String, Totals> = BTreeMap::new();
+    let mut groups: BTreeMap<String, Sum> = BTreeMap::new();
     let step_ms = match by {
         By::Minute => Some(MINUTE_MS),
         By::Hour => Some(HOUR_MS),
@@ -150,22 +184,24 @@ pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZ
         if let Some(detail) = detail {
             for group in period.groups.iter().filter(|group| is_in(detail, group)) {
                 let key = if by == By::Mount { &group.mount } else { &group.value };
-                groups.entry(key.clone()).or_default().append(&group.totals, total.range.is_none());
+                // A group that first appears later has continued no session into the range.
+                let sum = groups.entry(key.clone()).or_insert_with(|| Sum { range: total.range, ..Sum::default() });
+                sum.add(&period, Some(&group.totals));
+                sum.end_day();
             }
-            let count = groups.len();
-            groups.values_mut().for_each(|totals| totals.listeners.shrink_to_share(count));
         } else {
             let month = period.label.rsplit_once('-').filter(|_| by == By::Month);
             let key = month.map_or(period.label.as_str(), |(month, _)| month);
-            rows.extend(current.take_if(|(old, _)| old != key).map(|(old, sum)| sum.into_row(old)));
+            rows.extend(current.take_if(|(old, _)| old != key).map(|(old, sum)| sum.into_row(old, None)));
             current.get_or_insert_with(|| (key.to_owned(), Sum::default())).1.add(&period, all);
         }
         total.add(&period, all);
     })?;
-    rows.extend(current.map(|(key, sum)| sum.into_row(key)));
+    rows.extend(current.map(|(key, sum)| sum.into_row(key, None)));
+    total.end_day();
     if detail.is_some() {
-        rows.extend(groups.into_iter().map(|(key, totals)| Sum { range: total.range, totals }.into_row(key)));
+        rows.extend(groups.into_iter().map(|(key, sum)| sum.into_row(key, Some(&total))));
         rows.sort_by(|a, b| b.figures.listener_hours.total_cmp(&a.figures.listener_hours));
     }
-    Ok(Stats { rows, total: total.into_row(String::new()).figures, coverage })
+    Ok(Stats { rows, total: total.into_row(String::new(), None).figures, coverage })
 }

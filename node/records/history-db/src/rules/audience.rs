@@ -76,7 +76,16 @@ impl Sink for Audiences {
             self.rewinding.entry(segment.session).or_insert(start_ms..segment.previous_end_ms.unwrap_or(start_ms));
         }
         let before_rewinding = self.rewinding.get(&segment.session);
-        let live = self.listened_live.entry((span.mount, span.listener)).or_insert(0..0);
+        let mut earlier_live = None;
+        if let Some(earlier) = segment.earlier_listener {
+            earlier_live = self.listened_live.get(&(span.mount, earlier)).cloned();
+            if before_rewinding.is_some() {
+                let plays = self.received.iter().filter(|(_, _, session)| *session == segment.session);
+                let renamed = Vec::from_iter(plays.map(|(play, _, session)| (*play, span.listener, *session)));
+                self.received.extend(renamed);
+            }
+        }
+        let live = self.listened_live.entry((span.mount, span.listener)).or_insert(earlier_live.unwrap_or(0..0));
         let next_column = self.columns.len();
         let column = *self.columns.entry(span.country).or_insert(next_column);
         let first = slots.partition_point(|slot| slot.reach_ms <= on_air_ms.start);

@@ -50,6 +50,8 @@ pub(crate) struct Span {
     pub transport: Name,
     /// How much earlier the connection's audio was on air. Zero for a live listener.
     pub delay_ms: i64,
+    /// Set if this is no connection, but a [link](crate::Record::link) from this earlier hash of the listener.
+    pub earlier: Option<u64>,
 }
 
 /// The part of a connection that does not overlap the previous connection of its session. After a node's death, it
@@ -61,6 +63,8 @@ pub(crate) struct Segment {
     pub session_start_ms: i64,
     /// The end of the session's previous segment.
     pub previous_end_ms: Option<i64>,
+    /// The listener's hash in that segment, if the key has changed since.
+    pub earlier_listener: Option<u64>,
     pub span: Span,
 }
 
@@ -113,6 +117,9 @@ pub(crate) struct Merger {
 
 impl Merger {
     pub(crate) fn push(&mut self, span: Span, sink: &mut impl Sink) {
+        if let Some(earlier) = span.earlier {
+            return self.rename(span.mount, earlier, span.listener);
+        }
         if span.end_ms <= span.start_ms {
             return;
         }
@@ -129,13 +136,24 @@ impl Merger {
         let previous_end_ms = previous.map(|previous| previous.last.end_ms);
         let start_ms = previous.map_or(span.start_ms, |previous| resumes_at_ms(&previous.last, &span));
         let session_start_ms = session.first.start_ms;
-        self.pending.push(Reverse(Segment { start_ms, session: session.id, session_start_ms, previous_end_ms, span }));
+        let earlier_listener = previous.map(|previous| previous.last.listener).filter(|hash| *hash != span.listener);
+        let segment =
+            Segment { start_ms, session: session.id, session_start_ms, previous_end_ms, earlier_listener, span };
+        self.pending.push(Reverse(segment));
         self.live.insert((span.mount, span.listener, span.end_ms, session.id), session);
     }
 
     pub(crate) fn finish(mut self, sink: &mut impl Sink) {
         self.flush(i64::MAX, sink);
         self.sweep(i64::MAX, sink);
+    }
+
+    /// Lets connections with the hash `new` continue the sessions of `old`.
+    fn rename(&mut self, mount: Name, old: u64, new: u64) {
+        let sessions = (mount, old, i64::MIN, 0)..=(mount, old, i64::MAX, u64::MAX);
+        for ((_, _, end_ms, id), session) in Vec::from_iter(self.live.extract_if(sessions, |_, _| true)) {
+            self.live.insert((mount, new, end_ms, id), session);
+        }
     }
 
     /// Finds the session whose end is closest to the start of the connection, among those that it may continue.

@@ -86,19 +86,18 @@ impl Totals {
         self.listeners.merge(&later.listeners);
     }
 
-    pub(crate) fn into_figures(mut self, period_ms: i64) -> Figures {
+    /// The figures other than the unique listeners.
+    pub(crate) fn into_figures(self, period_ms: i64) -> Figures {
         let sessions = self.lengths.iter().copied().fold(0, u64::saturating_add);
-        let (unique, unique_estimated) = self.listeners.count();
         let listened_ms = self.listened_ms as f64;
         Figures {
             listener_hours: listened_ms / HOUR_MS as f64,
             average: listened_ms / period_ms.max(1) as f64,
             peak: self.peak,
-            unique,
-            unique_estimated,
             sessions,
             mean_session_s: listened_ms / 1000.0 / sessions.saturating_add(self.continued).max(1) as f64,
             lengths: self.lengths,
+            ..Figures::default()
         }
     }
 }

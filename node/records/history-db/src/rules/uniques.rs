@@ -1,6 +1,6 @@
 //! Counts distinct listeners: exactly while the set is small, and otherwise with a HyperLogLog sketch.
 //!
-//! Unique listeners cannot be summed, so each day's totals keep such a set. The sketch is written here because its
+//! A set covers at most one day, because the key of the hashes changes daily. The sketch is written here because its
 //! registers are a stored format that must stay readable for as long as the totals are kept.
 
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,6 @@ const MAX_RANK: usize = 65 - INDEX_BITS as usize;
 const MAX_STORED: usize = 2048;
 /// The largest exact set during a query.
 const MAX_EXACT: usize = 250_000;
-/// The number of hashes that the exact sets of one result's rows share.
-const MAX_SHARED: usize = 1_000_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Uniques {
@@ -21,6 +19,15 @@ pub(crate) enum Uniques {
     Exact { hashes: Vec<u64>, distinct: usize },
     /// `count` is the exact size of the set that the sketch was made from, until something is added.
     Sketch { registers: Vec<u8>, count: Option<u64> },
+    /// The size of a set whose hashes were erased.
+    Counted { count: u64, is_estimate: bool },
+}
+
+/// Whether sorted hashes were made with more than one key, so that a listener may have several. A daily key is marked
+/// in the 16 highest bits, of which the first is set.
+fn has_several_keys(hashes: &[u64]) -> bool {
+    let key = |hash: &u64| (hash >> 63 == 1).then_some(hash >> 48);
+    hashes.first().map(key) != hashes.last().map(key)
 }
 
 impl Default for Uniques {
@@ -42,6 +49,7 @@ impl Uniques {
                 *count = None;
                 observe(registers, hash);
             }
+            Self::Counted { count, .. } => *self = Self::Counted { count: *count + 1, is_estimate: true },
         }
     }
 
@@ -49,6 +57,9 @@ impl Uniques {
         match (&mut *self, other) {
             (Self::Exact { hashes, .. }, _) if hashes.is_empty() => *self = other.clone(),
             (_, Self::Exact { hashes, .. }) => hashes.iter().for_each(|hash| self.insert(*hash)),
+            (Self::Counted { .. }, _) | (_, Self::Counted { .. }) => {
+                *self = Self::Counted { count: self.count().0 + other.clone().count().0, is_estimate: true };
+            }
             (Self::Exact { .. }, Self::Sketch { .. }) => {
                 let exact = std::mem::replace(self, other.clone());
                 self.merge(&exact);
@@ -65,19 +76,18 @@ impl Uniques {
         self.compact(MAX_STORED);
     }
 
-    /// Reduces the set to its share of the memory, if it is one of `rows` sets that grow at the same time.
-    pub(crate) fn shrink_to_share(&mut self, rows: usize) {
-        let limit = (MAX_SHARED / rows.max(1)).max(MAX_STORED);
-        if matches!(self, Self::Exact { distinct, .. } if *distinct > limit) {
-            self.compact(limit);
-        }
+    /// Erases the hashes, and keeps their number.
+    pub(crate) fn forget(&mut self) {
+        let (count, is_estimate) = self.count();
+        *self = Self::Counted { count, is_estimate };
     }
 
     /// Returns the count, and whether it is an estimate.
     pub(crate) fn count(&mut self) -> (u64, bool) {
         self.compact(MAX_EXACT);
         match self {
-            Self::Exact { hashes, .. } => (hashes.len() as u64, false),
+            Self::Exact { hashes, .. } => (hashes.len() as u64, has_several_keys(hashes)),
+            Self::Counted { count, is_estimate } => (*count, *is_estimate),
             Self::Sketch { count: Some(count), .. } => (*count, false),
             Self::Sketch { registers, .. } => (estimate(registers).round() as u64, true),
         }
@@ -91,7 +101,7 @@ impl Uniques {
         if hashes.len() > limit {
             let mut registers = vec![0; REGISTERS];
             hashes.iter().for_each(|hash| observe(&mut registers, *hash));
-            *self = Self::Sketch { registers, count: Some(hashes.len() as u64) };
+            *self = Self::Sketch { registers, count: (!has_several_keys(hashes)).then_some(hashes.len() as u64) };
         }
     }
 }
@@ -145,15 +155,17 @@ mod tests {
     }
 
     #[test]
-    fn rows_of_a_large_result_fall_back_to_estimates() {
-        for (rows, is_estimate) in [(10, false), (400, true)] {
-            let mut sum = Uniques::default();
-            for day in 0..8 {
-                sum.merge(&stored(day * 1000..(day + 1) * 1000));
-                sum.shrink_to_share(rows);
+    fn hashes_of_several_keys_give_an_estimate() {
+        const KEYS: [u64; 3] = [0, 0x8001 << 48, 0x8002 << 48];
+        for size in [10, 5_000] {
+            for (first, second) in [(0, 1), (1, 1), (1, 2)] {
+                let mut set = Uniques::default();
+                (0..size).for_each(|number| set.insert(KEYS[if number < 4 { first } else { second }] + number));
+                set.shrink();
+                set.forget();
+                let (count, is_estimate) = set.count();
+                assert!(is_estimate == (first != second) && count.abs_diff(size) <= size / 40, "{count} of {size}");
             }
-            let (count, estimated) = sum.count();
-            assert!(estimated == is_estimate && count.abs_diff(8000) < 200, "{count} with {rows} rows");
         }
     }
 

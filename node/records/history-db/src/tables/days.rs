@@ -165,6 +165,16 @@ pub(crate) fn groups(db: &Connection, day: &Day, groupings: &[Grouping], mount: 
     Ok(groups)
 }
 
+/// Erases the hashes in the totals of the first day that starts in a range, and returns that day's end.
+pub(crate) fn forget_next_hashes(db: &Connection, from_ms: i64, until_ms: i64) -> Result<Option<i64>> {
+    let mut select = db.prepare_cached("SELECT * FROM days WHERE start_ms >= ? AND start_ms < ? ORDER BY 1 LIMIT 1")?;
+    let Some(day) = select.query_map([from_ms, until_ms], from_row)?.next().transpose()? else { return Ok(None) };
+    let mut groups = groups(db, &day, &[Grouping::all(), vec![Grouping::EPISODES]].concat(), None)?;
+    groups.iter_mut().for_each(|group| group.totals.listeners.forget());
+    put(db, &day, groups)?;
+    Ok(Some(day.end_ms))
+}
+
 /// Deletes the cached days whose totals depend on the connections in a range.
 pub(crate) fn invalidate(db: &Connection, from_ms: i64, until_ms: i64) -> Result<()> {
     let sql = "DELETE FROM days WHERE start_ms > ?1 - ?3 AND start_ms <= ?2 AND end_ms >= ?1 AND NOT sealed";

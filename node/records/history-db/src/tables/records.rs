@@ -201,3 +201,11 @@ pub(crate) fn expire(db: &Connection, kind: Kind, before_ms: i64, limit: u32) ->
                    LIMIT ?3)";
     Ok(db.prepare_cached(sql)?.execute([kind as i64, before_ms, limit.into()])?)
 }
+
+/// Deletes up to `limit` records of listeners that started before a time, and returns their number.
+pub(crate) fn erase_listeners(db: &Connection, before_ms: i64, limit: u32) -> Result<usize> {
+    let sql = "DELETE FROM records WHERE rowid IN (
+                   SELECT rowid FROM records INDEXED BY records_by_time
+                   WHERE kind IN (?, ?) AND length_class IN (0, 1, 2, 3, 4, 5) AND start_ms < ? LIMIT ?)";
+    Ok(db.prepare_cached(sql)?.execute([Kind::Connection as i64, Kind::Episode as i64, before_ms, limit.into()])?)
+}

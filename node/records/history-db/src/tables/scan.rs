@@ -8,7 +8,7 @@ use super::records::{self, CLASS_BOUNDS_MS, Kind};
 use crate::{
     error::{Error, Result},
     query::Selection,
-    record::{Insert, MAX_TIME_MS, Order, ROBOT, Source},
+    record::{Insert, LINK_PREFIX, MAX_TIME_MS, Order, ROBOT, Source},
     rules::{
         airings::Airing,
         names::Names,
@@ -112,6 +112,7 @@ pub(crate) fn connections(
         };
         let (mount, player, country) = (name(5)?, name(OWN + 3)?, name(OWN + 4)?);
         let (transport, delay_ms) = split_transport(row.get_ref(OWN + 5)?.as_str()?);
+        let earlier = transport.strip_prefix(LINK_PREFIX).and_then(|hex| u64::from_str_radix(hex, 16).ok());
         let span = Span {
             start_ms,
             end_ms,
@@ -122,8 +123,9 @@ pub(crate) fn connections(
             bytes,
             player,
             country,
-            transport: names.intern(transport),
+            transport: names.intern(if earlier.is_some() { LINK_PREFIX } else { transport }),
             delay_ms,
+            earlier,
         };
         visit(span, names).map(ControlFlow::Continue)
     })

@@ -30,7 +30,7 @@ fn assert_holds_the_sample(node: &Node) {
     let stats = node.stats(T0, T0 + 2 * DAY, By::Day);
     assert_eq!(listened(&stats), [("2026-12-01", 35 * HOUR), ("2026-12-02", 3 * HOUR)]);
     assert_eq!((stats.rows[0].figures.unique, stats.total.peak, stats.total.sessions), (2100, 2100, 2102));
-    assert!(stats.total.unique_estimated && stats.total.unique.abs_diff(2101) < 50);
+    assert_eq!((stats.total.unique, stats.total.unique_is_average), (1051, true));
     assert_eq!(listened(&node.stats(T0, T0 + 2 * DAY, By::Country)), [("DE", 37 * HOUR), ("US", HOUR)]);
     let plays = node.plays(T0, T0 + 2 * DAY);
     assert_eq!(plays[0].track, track(&["Björk", "One", "Album", "Label", "USRC17607839"]));
@@ -74,6 +74,30 @@ fn shows_keep_their_dj_ids_and_stay_apart() {
         let ids: Vec<_> = node.reader.sources(&range(T0, T0 + DAY)).unwrap().iter().map(|row| row.dj_id).collect();
         assert_eq!(ids, [None, Some(u64::MAX), Some(7)]);
     }
+}
+
+/// With `AUTORADIO_WRITE_FIXTURES=1`, this test writes its fixtures if they are missing.
+#[test]
+fn counted_listeners_and_links_open_whole() {
+    let mut node = sample();
+    node.erase(T0 + DAY);
+    let later = listen(daily_hash(1, 1), T0 + DAY, HOUR);
+    let linked = Node::with([listen(1, T0 + 23 * HOUR, HOUR), later.link(1).unwrap(), later]);
+    let batch = linked.reader.batch(1, 0, 10).unwrap().unwrap().encode().unwrap();
+    for (name, bytes) in [("v2-erased.day", node.reader.export_day(T0).unwrap().unwrap()), ("v2-links.batch", batch)] {
+        if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some()
+            && let Ok(mut file) = fs::File::create_new(format!("fixtures/{name}"))
+        {
+            file.write_all(&bytes).unwrap();
+        }
+    }
+    let mut copy = Node::new(3);
+    assert!(copy.store.import_day(&fixture("v2-erased.day")).unwrap());
+    assert_eq!((copy.first_day().unique, listened_ms(&copy.first_day())), (2100, 35 * HOUR));
+    let mut copy = Node::new(3);
+    copy.store.apply(&Batch::decode(&fixture("v2-links.batch")).unwrap()).unwrap();
+    let total = copy.stats(T0, T0 + 2 * DAY, By::Day).total;
+    assert_eq!((total.sessions, listened_ms(&total)), (1, 2 * HOUR));
 }
 
 #[test]

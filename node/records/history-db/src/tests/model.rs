@@ -21,6 +21,23 @@ impl Session {
     fn within_ms(&self, from_ms: i64, until_ms: i64) -> i64 {
         self.connections.iter().map(|(start_ms, end_ms)| (until_ms.min(*end_ms) - from_ms.max(*start_ms)).max(0)).sum()
     }
+
+    /// The connections as nodes record them if the key changes at midnight. The earlier key stays known for a while.
+    fn records(&self) -> Vec<Record> {
+        let mut records = Vec::new();
+        for (start_ms, end_ms) in &self.connections {
+            for day in (start_ms - T0) / DAY..=(end_ms - 1 - T0) / DAY {
+                let midnight_ms = T0 + day * DAY;
+                let (from_ms, until_ms) = (midnight_ms.max(*start_ms), (midnight_ms + DAY).min(*end_ms));
+                let part = on(self.mount, listen(daily_hash(self.listener, day), from_ms, until_ms - from_ms));
+                if day > 0 && from_ms < midnight_ms + 5 * MINUTE {
+                    records.extend(part.link(daily_hash(self.listener, day - 1)));
+                }
+                records.push(part);
+            }
+        }
+        records
+    }
 }
 
 fn script_sessions(rng: &mut Rng) -> Vec<Session> {
@@ -60,10 +77,7 @@ fn script_plays(rng: &mut Rng) -> Vec<Record> {
 /// Spreads the records over three nodes, which write them as time passes. The returned node fetches from them at
 /// random, and computes totals in between. Each play is recorded in two parts.
 fn replay(rng: &mut Rng, sessions: &[Session], plays: &[Record]) -> Node {
-    let connections = sessions.iter().flat_map(|session| {
-        let listen = |(start_ms, end_ms): &(i64, i64)| listen(session.listener, *start_ms, end_ms - start_ms);
-        session.connections.iter().map(listen).map(|record| on(session.mount, record))
-    });
+    let connections = sessions.iter().flat_map(Session::records);
     let parts = plays.iter().flat_map(|play| {
         let middle_ms = play.start_ms.midpoint(play.end_ms.unwrap());
         [Record { end_ms: Some(middle_ms), ..play.clone() }, Record { start_ms: middle_ms + SECOND, ..play.clone() }]
@@ -91,7 +105,19 @@ fn replay(rng: &mut Rng, sessions: &[Session], plays: &[Record]) -> Node {
     copy
 }
 
-fn assert_figures(found: &Figures, sessions: &[&Session], from_ms: i64, until_ms: i64) {
+/// The number of listeners on each day that has any.
+fn daily_uniques(sessions: &[&Session], from_ms: i64, until_ms: i64) -> Vec<u64> {
+    let count = |midnight_ms: i64| {
+        let (from_ms, until_ms) = (from_ms.max(midnight_ms), until_ms.min(midnight_ms + DAY));
+        let active = sessions.iter().filter(|session| session.within_ms(from_ms, until_ms) > 0);
+        active.map(|session| session.listener).collect::<BTreeSet<_>>().len() as u64
+    };
+    (0..6).map(|day| count(T0 + day * DAY)).filter(|count| *count > 0).collect()
+}
+
+/// `all` are the sessions of every mount.
+fn assert_figures(found: &Figures, sessions: &[&Session], all: &[&Session], from_ms: i64, until_ms: i64) {
+    let days = daily_uniques(all, from_ms, until_ms).len() as u64;
     let active: Vec<_> = sessions.iter().filter(|session| session.within_ms(from_ms, until_ms) > 0).collect();
     let starts = active.iter().flat_map(|session| &session.connections).map(|(start_ms, _)| from_ms.max(*start_ms));
     let listening_at =
@@ -102,12 +128,10 @@ fn assert_figures(found: &Figures, sessions: &[&Session], from_ms: i64, until_ms
         let length_ms = session.connections.last().unwrap().1 - session.connections[0].0;
         lengths[LENGTH_BOUNDS_S.iter().filter(|bound| i64::from(**bound) * SECOND <= length_ms).count()] += 1;
     }
-    let unique = active.iter().map(|session| session.listener).collect::<BTreeSet<_>>().len();
+    let unique = daily_uniques(sessions, from_ms, until_ms).iter().sum::<u64>().div_ceil(days.max(1));
     let time_ms: i64 = active.iter().map(|session| session.within_ms(from_ms, until_ms)).sum();
-    assert_eq!(
-        (listened_ms(found), found.peak, found.unique, found.lengths),
-        (time_ms, peak as u64, unique as u64, lengths)
-    );
+    assert_eq!((listened_ms(found), found.peak, found.unique, found.lengths), (time_ms, peak as u64, unique, lengths));
+    assert_eq!((found.unique_is_average, found.unique_estimated), (days > 1, false));
 }
 
 #[test]
@@ -123,11 +147,12 @@ fn queries_agree_with_the_script() {
         for by in [By::Hour, By::Day, By::Month, By::Mount] {
             let (from_ms, until_ms) = (T0 + rng.i64(-DAY..DAY), END_MS + rng.i64(-DAY..DAY));
             let stats = node.stats(from_ms, until_ms, by);
-            assert_figures(&stats.total, &of(None), from_ms, until_ms);
+            assert_figures(&stats.total, &of(None), &of(None), from_ms, until_ms);
             for row in &stats.rows {
                 assert_figures(
                     &row.figures,
                     &of((by == By::Mount).then_some(row.key.as_str())),
+                    &of(None),
                     row.from_ms,
                     row.until_ms,
                 );

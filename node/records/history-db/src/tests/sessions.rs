@@ -133,3 +133,9 @@ fn exported_days_add_up_to_whole_sessions() {
         Some("/a,2026-12-02T00:00:00.000Z,2026-12-02T01:02:00.000Z,3660.000,58560000,7,Sonos,DE,http,2,true")
     );
 }
+
+#[test]
+fn listener_with_two_keys_on_one_day_makes_the_count_an_estimate() {
+    let node = Node::with([listen(daily_hash(7, 0), T0, HOUR), listen(daily_hash(7, 9), T0 + 2 * HOUR, HOUR)]);
+    assert_eq!((node.first_day().unique, node.first_day().unique_estimated), (2, true));
+}

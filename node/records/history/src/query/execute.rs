@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use autoradio_history_db::{self as db, Reader};
+use autoradio_history_db::{self as db, Reader, Selection};
 use autoradio_placement::{label::node_label, reports::history::HistoryRole};
 use autoradio_proto::{admin::HistoryCoverage, peer::HistoryQuery};
 use futures_util::{FutureExt, StreamExt, future, stream};
+use jiff::{Timestamp, tz::TimeZone};
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
@@ -14,6 +15,7 @@ use super::{Encoded, QUERY_TIMEOUT, request::Query, results, sink::Sink};
 use crate::{
     Context,
     copy::{Fetcher, Scope, update_role},
+    erasure,
     error::HistoryError,
     gaps,
     rules::{
@@ -50,7 +52,8 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             }
             warnings.extend(gaps::warnings(&context, started_ms, reader, query.selection())?);
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
-            results::run(reader, &query, found, (&zone, &context.raft.catalog()), &sink)
+            let of_listeners = listener_warnings(&context, query.selection(), &zone)?;
+            results::run(reader, &query, (found, of_listeners), (&zone, &context.raft.catalog()), &sink)
         };
         tokio::select! {
             result = database.read_generation(generation, QUERY_TIMEOUT, work) => result,
@@ -60,6 +63,15 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
     let failure =
         run.into_stream().filter_map(|result| future::ready(result.err().map(|error| Err(Status::from(error)))));
     stream::select(ReceiverStream::new(messages).map(Ok), failure).boxed()
+}
+
+/// The warnings that concern only the figures of listeners.
+fn listener_warnings(context: &Context, selection: &Selection, zone: &TimeZone) -> db::Result<Vec<String>> {
+    let erased_ms = erasure::ordered_ms(&context.raft, context.now_ms());
+    let (day_ms, _) = db::day_range(zone.to_datetime(Timestamp::from_millisecond(erased_ms)?).date(), zone)?;
+    let is_erased = selection.from_ms < erased_ms && day_ms < selection.until_ms;
+    let off = (!context.raft.settings().history).then(|| coverage::LISTENERS_ARE_OFF.to_owned());
+    Ok(off.into_iter().chain(is_erased.then(|| coverage::erased(erased_ms, zone))).collect())
 }
 
 /// Rejects a mistyped mount, whose empty result would look like a real one. A deleted mount has records, and passes.
@@ -108,7 +120,6 @@ async fn refresh(fetcher: &Fetcher) -> (CopyState, u64) {
         let copy = CopyState {
             node: context.name.clone(),
             role: state.duty,
-            is_recording: view.settings.history,
             has_lost_database: state.has_lost_database,
             missing: missing.collect(),
         };

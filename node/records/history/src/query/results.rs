@@ -21,7 +21,7 @@ use jiff::tz::TimeZone;
 use super::{episodes, request::Query, sink::Sink, spots, timeline};
 use crate::{
     rules::coverage,
-    storage::{LOSS_LOG, SWITCHED_OFF},
+    storage::{LOSS_LOG, NO_LISTENERS, SWITCHED_OFF},
 };
 
 /// The most rows in one message. With the longest texts, such a message has less than 2 MiB.
@@ -31,22 +31,29 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The most warnings about dropped records in one result.
 pub(super) const LOSS_WARNINGS_MAX: usize = 20;
 
-/// Runs `query`. `found` holds the warnings about the copy as a whole.
+/// Runs `query`. `found` holds the warnings about the copy as a whole, and `of_listeners` those that concern only
+/// the figures of listeners.
 pub(super) fn run(
     reader: &Reader,
     query: &Query,
-    mut found: HistoryCoverage,
+    (mut found, mut of_listeners): (HistoryCoverage, Vec<String>),
     (zone, catalog): (&TimeZone, &Catalog),
     sink: &Sink,
 ) -> db::Result<()> {
     let selection = query.selection();
     let losses = reader.sources(&Selection { mount: Some(LOSS_LOG.into()), ..selection.clone() })?;
+    let (unlistened, losses): (Vec<_>, Vec<_>) = losses.into_iter().partition(|it| it.source.kind == NO_LISTENERS);
     let warning = |loss: &SourceRow| match loss.source.kind.as_str() {
         SWITCHED_OFF => coverage::switched_off(loss.start_ms, loss.end_ms, zone),
         _ => coverage::dropped(&loss.source.dj, loss.start_ms, loss.end_ms, zone),
     };
     found.warnings.extend(losses.iter().take(LOSS_WARNINGS_MAX).map(warning));
     let has_all_records = found.warnings.is_empty();
+    if !matches!(query, Query::Sources(_) | Query::Timeline(_)) {
+        let periods = unlistened.iter().take(LOSS_WARNINGS_MAX);
+        of_listeners.extend(periods.map(|it| coverage::without_listeners(it.start_ms, it.end_ms, zone)));
+        found.warnings.extend(of_listeners);
+    }
     if matches!(query, Query::Plays(_) | Query::Report(_) | Query::Spots(_)) {
         // The first message carries the warnings, so this one cannot wait for the end of the query.
         let expired = reader.sealed_days()?.into_iter();
@@ -86,6 +93,7 @@ fn stats_row(key: String, from_ms: i64, until_ms: i64, figures: &Figures) -> Sta
         peak_listeners: Some(figures.peak),
         unique_listeners: Some(figures.unique),
         unique_is_estimate: figures.unique_estimated,
+        unique_is_daily_average: figures.unique_is_average,
         sessions: figures.sessions,
         mean_session_ms: (figures.mean_session_s * 1_000.0).round() as u64,
         session_lengths: lengths.collect(),

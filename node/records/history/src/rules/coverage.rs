@@ -27,7 +27,6 @@ pub(crate) struct MissingNode {
 pub(crate) struct CopyState {
     pub(crate) node: String,
     pub(crate) role: HistoryRole,
-    pub(crate) is_recording: bool,
     /// Whether a damaged database was set aside, and no other node could refill it.
     pub(crate) has_lost_database: bool,
     pub(crate) missing: Vec<MissingNode>,
@@ -48,9 +47,6 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
     }
     if copy.has_lost_database {
         warnings.push(format!("the history database of {node} was damaged, and no other server has a copy"));
-    }
-    if !copy.is_recording {
-        warnings.push("the history is switched off; turn the history on in the settings".into());
     }
     for MissingNode { name, absence, known_until_ms } in &copy.missing {
         // An unfinished fetch can lack records of any age, because it takes the newest first.
@@ -75,7 +71,20 @@ pub(crate) fn dropped(node: &str, from_ms: i64, until_ms: i64, zone: &TimeZone) 
     format!("{node} dropped records between {from} and {until}, because it could not store them")
 }
 
-/// The warning for a period in which the setting `history` was off.
+/// The warning for a result with listeners, while the setting `history` is off.
+pub(crate) const LISTENERS_ARE_OFF: &str = "listener statistics are switched off; turn them on in the settings";
+
+/// The warning for a period in which that setting was off.
+pub(crate) fn without_listeners(from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
+    format!("listener statistics were switched off between {} and {}", time(from_ms, zone), time(until_ms, zone))
+}
+
+/// The warning for the day of an erasure, which has no totals for the time before it.
+pub(crate) fn erased(before_ms: i64, zone: &TimeZone) -> String {
+    format!("the listener sessions before {} were erased, so that day lacks them", time(before_ms, zone))
+}
+
+/// The warning for a period in which an earlier release recorded nothing.
 pub(crate) fn switched_off(from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
     format!("the history was switched off between {} and {}", time(from_ms, zone), time(until_ms, zone))
 }
@@ -109,7 +118,7 @@ mod tests {
     use super::*;
 
     fn copy(role: HistoryRole, missing: Vec<MissingNode>) -> CopyState {
-        CopyState { node: "a".into(), role, is_recording: true, has_lost_database: false, missing }
+        CopyState { node: "a".into(), role, has_lost_database: false, missing }
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::{
 /// This file exists while the database is a replica that has been complete. It lets a replica keep its role across a
 /// restart, and shows an administrator which nodes to back up.
 const COMPLETE_MARK: &str = "complete-copy";
+const ERASED_MARK: &str = "erased-before";
 /// A node stops storing records when the disk has less than this to spare beyond the needs of the Raft store. The
 /// margin covers the largest transaction.
 const WRITE_MARGIN_BYTES: u64 = 64 << 20;
@@ -69,6 +70,22 @@ pub(super) fn is_marked_complete(folder: &Path) -> io::Result<bool> {
 pub(super) fn mark_complete(folder: &Path, is_complete: bool) -> io::Result<()> {
     let mark = folder.join(COMPLETE_MARK);
     if is_complete { fs::write(mark, "") } else { remove_if_present(&mark) }
+}
+
+/// The time of the last erasure that this node has finished, or 0. Repeating one does no harm.
+pub(super) fn erased_ms(folder: &Path) -> i64 {
+    fs::read_to_string(folder.join(ERASED_MARK)).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+/// Ends an erasure. Damaged databases go too, because they cannot be cleaned.
+pub(super) fn mark_erased(folder: &Path, before_ms: i64) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().contains(".damaged-") {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    fs::write(folder.join(ERASED_MARK), before_ms.to_string())
 }
 
 fn remove_if_present(file: &Path) -> io::Result<()> {

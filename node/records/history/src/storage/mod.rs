@@ -11,7 +11,7 @@ mod writer;
 
 pub(crate) use self::{
     database::Database,
-    records::{LOSS_LOG, ORDER_WATCH_LOG, SWITCHED_OFF},
+    records::{LOSS_LOG, NO_LISTENERS, ORDER_WATCH_LOG, SWITCHED_OFF},
     state::Progress,
     tasks::{maintain, record},
     writer::Writer,

@@ -8,13 +8,22 @@ use autoradio_history_db::{Connection, Detail, Insert, Order, Record, Source, Tr
 pub(crate) const LOSS_LOG: &str = "dropped";
 /// The ids of those records start here, far above the numbers of observations.
 const FIRST_LOSS_ID: u64 = 1 << 62;
-/// The kind of a record in the [`LOSS_LOG`] for a period in which the history was switched off.
+/// The kind of a record in the [`LOSS_LOG`] for a period in which an earlier release recorded nothing.
 pub(crate) const SWITCHED_OFF: &str = "off";
-const FIRST_SWITCHED_OFF_ID: u64 = 1 << 61;
+/// The kind of a record there for a period in which listeners were not recorded.
+pub(crate) const NO_LISTENERS: &str = "no-listeners";
+const NO_LISTENERS_ID: u64 = 1 << 61;
 /// Periods in which a node watched for the orders of timed inserts are stored in the same way, under this name.
 pub(crate) const ORDER_WATCH_LOG: &str = "orders";
 
-pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
+/// The part's record, after its link to a session under the previous key.
+pub(super) fn with_link(part: Part) -> impl Iterator<Item = Record> {
+    let earlier = if let Subject::Listening(listening) = &part.subject { listening.identity.earlier } else { None };
+    let record = of(part);
+    earlier.and_then(|earlier| record.link(earlier)).into_iter().chain([record])
+}
+
+fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
     let mount = match &subject {
         Subject::OrderWatch => ORDER_WATCH_LOG.into(),
         Subject::Note(note) => notes_log(if note.is_for_all_mounts { "" } else { mount.as_str() }),
@@ -88,11 +97,8 @@ pub(super) fn loss(node: &str, from_ms: i64, until_ms: i64) -> Record {
     }
 }
 
-/// The record of a period in which the history was switched off. It names no node, so queries merge those of all nodes.
-pub(super) fn switched_off(from_ms: i64, until_ms: i64) -> Record {
-    Record {
-        id: FIRST_SWITCHED_OFF_ID + until_ms.unsigned_abs(),
-        detail: Detail::Source(Source { dj: String::new(), kind: SWITCHED_OFF.into(), agent: String::new() }),
-        ..loss("", from_ms, until_ms)
-    }
+/// The record of a writer that leaves listeners out. It names no node, so queries merge those of all nodes.
+pub(super) fn no_listeners(start_ms: i64) -> Record {
+    let source = Source { kind: NO_LISTENERS.into(), ..Source::default() };
+    Record { id: NO_LISTENERS_ID, mount: LOSS_LOG.into(), start_ms, end_ms: None, detail: Detail::Source(source) }
 }

@@ -48,6 +48,8 @@ pub(crate) struct State {
     pub(crate) fetched: BTreeMap<NodeId, Progress>,
     /// The time before which the archive is known to have all sessions.
     pub(crate) exported_until_ms: i64,
+    /// The folder has no listener sessions from before this time.
+    pub(crate) erased_ms: i64,
 }
 
 impl State {
@@ -68,6 +70,7 @@ impl State {
     pub(crate) fn load(&self, uptime_ms: u64) -> HistoryLoad {
         let needs_copy = self.uncopied_since_ms.is_some_and(|since| uptime_ms.saturating_sub(since) >= COPY_WAIT_MS);
         let fill_s = self.fill.1.filter(|_| self.role() == HistoryRole::Filling);
-        HistoryLoad { role: self.role(), version: self.inventory.version(), needs_copy, fill_s }
+        let erased_ms = self.erased_ms.unsigned_abs();
+        HistoryLoad { role: self.role(), version: self.inventory.version(), needs_copy, fill_s, erased_ms }
     }
 }

@@ -20,7 +20,7 @@ use super::{
     state::State,
 };
 use crate::{
-    Context,
+    Context, erasure,
     error::HistoryError,
     rules::inventory::{Inventory, Position},
 };
@@ -44,6 +44,8 @@ struct Open {
     open_ids: BTreeSet<u64>,
     /// Records that are not stored yet, with the time of their heartbeat.
     pending: Option<(Vec<Record>, i64)>,
+    /// False until a writer that leaves listeners out has recorded that.
+    is_marked: bool,
 }
 
 impl Open {
@@ -66,6 +68,13 @@ impl Open {
     }
 }
 
+/// Which listeners are recorded. Open records last until their writer's last heartbeat, so a change ends the writer.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Scope {
+    omits_listeners: bool,
+    erased_ms: i64,
+}
+
 pub(crate) struct Writer {
     context: Context,
     state: Arc<watch::Sender<State>>,
@@ -76,8 +85,7 @@ pub(crate) struct Writer {
     covered_ms: i64,
     /// The start of a period whose records were dropped, until that fact is stored.
     lost_since_ms: Option<i64>,
-    /// The start of a period in which the history was switched off, until that fact is stored.
-    off_since_ms: Option<i64>,
+    scope: Scope,
     is_closed: bool,
     failure: Notice,
     damage: Notice,
@@ -94,7 +102,7 @@ impl Writer {
             is_observing: false,
             covered_ms: 0,
             lost_since_ms: None,
-            off_since_ms: None,
+            scope: Scope::default(),
             is_closed: false,
             failure: Notice::default(),
             damage: Notice::default(),
@@ -144,11 +152,11 @@ impl Writer {
             tracing::warn!("the history database was deleted; creating a new one");
             self.abandon_database();
         }
-        let is_on = self.context.raft.settings().history;
+        let erased_ms = erasure::ordered_ms(&self.context.raft, self.context.now_ms());
+        let scope = Scope { omits_listeners: !self.context.raft.settings().history, erased_ms };
         // The observer starts first, so that it queues the records while the database cannot be opened.
-        if is_on && !self.is_observing {
-            self.context.observer.start(self.covered_ms.unsigned_abs());
-            self.is_observing = true;
+        if !self.is_observing {
+            self.start_observing(scope);
         }
         if self.open.is_none() {
             self.open_database()?;
@@ -156,24 +164,39 @@ impl Writer {
         self.report_damaged_files()?;
         self.check_space()?;
         self.update_mark()?;
-        if self.is_observing {
-            let jump_ms = self.context.observer.pending_jump_ms();
-            self.write_pending()?;
-            self.drain(force || !is_on || jump_ms.is_some())?;
-            self.write_pending()?;
-            jump_ms.map(|by_ms| self.follow_jump(by_ms)).transpose()?;
+        let jump_ms = self.context.observer.pending_jump_ms();
+        self.write_pending()?;
+        self.drain(force || scope != self.scope || jump_ms.is_some())?;
+        self.write_pending()?;
+        jump_ms.map(|by_ms| self.follow_jump(by_ms)).transpose()?;
+        if scope != self.scope {
+            self.start_observing(scope);
+            return self.try_record(true);
         }
-        if !is_on {
-            // The history may have been off since before this process started.
-            let last_ms = self.state.with_value(|state| state.inventory.known_until_ms(&self.context.name));
-            self.covered_ms = self.context.now_ms();
-            self.off_since_ms.get_or_insert(last_ms.unwrap_or(self.covered_ms).min(self.covered_ms));
-            if self.is_observing {
-                // Open records last until their writer's last heartbeat, so the writer must end here.
-                self.context.observer.stop();
-                (self.open, self.is_observing) = (None, false);
-                self.open_database()?;
-            }
+        Ok(())
+    }
+
+    /// Ends the present writer, if any. The next one gets all open parts again.
+    fn start_observing(&mut self, scope: Scope) {
+        self.context.observer.omit_listeners(scope.omits_listeners);
+        self.context.observer.start(self.covered_ms.max(scope.erased_ms).unsigned_abs());
+        (self.scope, self.is_observing, self.open) = (scope, true, None);
+    }
+
+    /// Does one step of erasing the sessions that the owner has given up.
+    pub(crate) fn erase(&mut self) -> Result<(), HistoryError> {
+        let (before_ms, zone) =
+            (erasure::ordered_ms(&self.context.raft, self.context.now_ms()), self.context.time_zone()?);
+        if self.scope.erased_ms != before_ms {
+            self.try_record(true)?;
+        }
+        if !self.opened()?.store.erase(&zone)? {
+            folder::mark_erased(&self.context.folder(), self.scope.erased_ms)?;
+            tracing::info!("erased the listener sessions, as an owner has ordered");
+            self.state.send_modify(|state| {
+                state.erased_ms = self.scope.erased_ms;
+                state.inventory.add_sealed_day();
+            });
         }
         Ok(())
     }
@@ -204,7 +227,8 @@ impl Writer {
             // SQLite would take an empty file for a new database.
             return Err(db::Error::Damaged("the file is empty".into()).into());
         }
-        let store = Store::open(&file, &self.context.name, writer)?;
+        let mut store = Store::open(&file, &self.context.name, writer)?;
+        store.set_erased_ms(self.scope.erased_ms);
         let reader = Reader::open(&file)?;
         let (writers, is_marked_complete) = (reader.writers()?, folder::is_marked_complete(&folder)?);
         self.state.send_modify(|state| {
@@ -214,8 +238,10 @@ impl Writer {
             writers.into_iter().for_each(|known| state.inventory.advance(known.into()));
             (state.writer, state.is_marked_complete, state.uncopied_since_ms) =
                 (Some(writer), is_marked_complete, None);
+            state.erased_ms = folder::erased_ms(&folder);
         });
-        self.open = Some(Open { store, reader, writer, open_ids: BTreeSet::new(), pending: None });
+        let is_marked = !self.scope.omits_listeners;
+        self.open = Some(Open { store, reader, writer, open_ids: BTreeSet::new(), pending: None, is_marked });
         Ok(())
     }
 
@@ -294,17 +320,19 @@ impl Writer {
     fn drain(&mut self, force: bool) -> Result<(), HistoryError> {
         let Some(batch) = self.context.observer.drain() else { return Ok(()) };
         let alive_ms = batch.alive_ms.cast_signed();
-        let mut records: Vec<Record> = batch.parts.into_iter().map(records::of).collect();
+        let mut records: Vec<Record> = batch.parts.into_iter().flat_map(records::with_link).collect();
         if batch.lost > 0 {
             self.context.metrics.dropped_total.inc_by(batch.lost);
             let first_ms = records.iter().map(|record| record.start_ms).min().unwrap_or(alive_ms);
             self.lost_since_ms.get_or_insert(first_ms.max(self.covered_ms));
         }
         records.extend(self.lost_since_ms.take().map(|since| records::loss(&self.context.name, since, alive_ms)));
-        let off_since_ms = self.off_since_ms.take().filter(|since| *since < self.covered_ms);
-        records.extend(off_since_ms.map(|since| records::switched_off(since, self.covered_ms)));
+        let start_ms = if self.covered_ms > 0 { self.covered_ms } else { alive_ms };
         let is_due = force || alive_ms.abs_diff(self.covered_ms) >= IDLE_HEARTBEAT_MS.unsigned_abs();
         let open = self.opened()?;
+        if !std::mem::replace(&mut open.is_marked, true) {
+            records.push(records::no_listeners(start_ms));
+        }
         if is_due || !records.is_empty() || !open.open_ids.is_empty() {
             open.pending = Some((records, alive_ms));
         }
@@ -322,7 +350,7 @@ impl Writer {
             return Err(error.into());
         }
         for record in records {
-            if record.end_ms.is_none() {
+            if record.end_ms.is_none() && record.mount != records::LOSS_LOG {
                 open.open_ids.insert(record.id);
             } else {
                 open.open_ids.remove(&record.id);

@@ -7,6 +7,7 @@ use super::*;
 
 fn config() -> IcecastConfig {
     IcecastConfig {
+        has_access_log: false,
         hostname: "host1.radio.test".into(),
         admin: "admin@radio.test".into(),
         dialect: Dialect::V24,

@@ -53,7 +53,17 @@ impl Identity {
         let ties =
             !self.access.is_early() && holder.rank() == Rank::of_source(self.priority, self.access.slot_start_ms());
         // Ignore a holder with the same address, because it may be this encoder's own broken connection.
-        ties && holder.source != from.to_string()
+        ties && !holder.may_come_from(&from.to_string())
+    }
+}
+
+/// The user name that a source has sent, unless its fields seem to be swapped.
+fn tried_user(credentials: &Credentials) -> &str {
+    match credentials {
+        Credentials::User { user, .. } | Credentials::GenericUser { user, .. } if !password::looks_generated(user) => {
+            user
+        }
+        _ => "",
     }
 }
 
@@ -135,7 +145,7 @@ impl Ingest {
                 ((*user == mount.username || mount.djs.contains_key(user)).then_some(user.as_str()), password)
             }
         };
-        self.context().metrics.rejections.record_credentials(name.as_str(), from);
+        self.context().metrics.rejections.record_credentials(name.as_str(), from, tried_user(credentials));
         let readings = readings(mount, user, password);
         let found = self.first_match(&Vec::from_iter(&readings), from).await?.and_then(|index| readings.get(index));
         let reading = found.filter(|reading| reading.is_user_valid).ok_or(IngestError::Unauthorized)?;
@@ -157,7 +167,12 @@ impl Ingest {
         let Some(dj) = readings.iter().find(|it| is_chosen(it)).and_then(|it| it.account) else {
             return check(true).await;
         };
-        match self.context().raft.guesses().run(dj, from, check(true), |found| matches!(found, Ok(None))).await {
+        let raft = &self.context().raft;
+        match raft
+            .guesses()
+            .run(dj, from, raft.settings().log_source_addresses, check(true), |found| matches!(found, Ok(None)))
+            .await
+        {
             Ok(found) => found,
             Err(throttled) => check(false).await?.map(Some).ok_or(IngestError::Throttled(throttled)),
         }

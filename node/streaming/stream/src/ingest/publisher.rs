@@ -63,22 +63,23 @@ impl Publisher {
     /// Prepares the mount log for the source's audio. Call this after the handshake, because it may wait for other nodes.
     pub async fn start(self) -> Publication {
         let Self { claims, live, control, titles, origin, login, start, kind, began, from, user_agent } = self;
-        let (mount, agent) = (live.name().clone(), user_agent.as_str());
+        let (mount, raft) = (live.name().clone(), &claims.context().raft);
+        let (address, agent) = (raft.source_detail(from), raft.source_detail(format!("{user_agent:?}")));
         let (on_air, is_covered) = match start {
             Start::OnAir(handle, held) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, epoch = held.epoch, "on air");
+                tracing::info!(%mount, from = address, agent, dj = origin.dj, epoch = held.epoch, "on air");
                 (Some((handle, held)), false)
             }
             Start::Deferred(Deferral::Covered) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected; it is on standby while other audio is on air");
+                tracing::info!(%mount, from = address, agent, dj = origin.dj, "source connected; it is on standby while other audio is on air");
                 (None, true)
             }
             Start::Deferred(Deferral::UntilSlot) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected early, and goes on air when the DJ's slot starts");
+                tracing::info!(%mount, from = address, agent, dj = origin.dj, "source connected early, and goes on air when the DJ's slot starts");
                 (None, kind != SourceKind::File)
             }
             Start::Deferred(Deferral::UntilFirstFrame) => {
-                tracing::info!(%mount, %from, agent, dj = origin.dj, "source connected, and goes on air when its first frame arrives");
+                tracing::info!(%mount, from = address, agent, dj = origin.dj, "source connected, and goes on air when its first frame arrives");
                 (None, false)
             }
         };
@@ -202,7 +203,7 @@ impl StoppedSource {
             release(ctx, mount.clone(), epoch);
         }
         if !matches!(reason, EndReason::Unplayable(_)) {
-            tracing::info!(%mount, %from, epoch, "off air: {reason}");
+            tracing::info!(%mount, from = ctx.raft.source_detail(from), epoch, "off air: {reason}");
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Claim, MountName, NodeId, Origin, RangeRequest};
+use autoradio_cluster::raft::{ClaimTable, RaftHandle};
+use autoradio_machine::{Claim, MountName, NodeId, Origin, OriginKind, RangeRequest};
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF, WAIT_MAX},
@@ -195,7 +195,8 @@ async fn record(
 ) -> Result<u64, StoreError> {
     let (ctx, raft, mount) = (claims.context(), &claims.context().raft, live.name());
     let epoch = claims.epochs.next(ctx, live).await;
-    let origin = Origin { epoch: Some(epoch), ..origin.clone() };
+    let origin = Arc::new(Origin { epoch: Some(epoch), ..origin.clone() });
+    let _proposed = (origin.kind() == OriginKind::Encoder).then(|| Proposal::report(raft.claims(), mount, &origin));
     let stored = tokio::select! {
         biased;
         () = until_store_is_late(ctx, Instant::now() + store_timeout) => Err(StoreError::NoMajority),
@@ -220,10 +221,30 @@ async fn record(
     }
     raft.claims().edit(mount, |report| {
         if report.highest() < epoch {
-            report.held = Some(Arc::new(origin));
+            report.held = Some(origin.clone());
         }
     });
     Ok(epoch)
+}
+
+/// Guard for the report of a claim that is being stored. No node then sees the claim without its address for long.
+struct Proposal<'a> {
+    table: &'a ClaimTable,
+    mount: &'a MountName,
+    epoch: Option<u64>,
+}
+
+impl<'a> Proposal<'a> {
+    fn report(table: &'a ClaimTable, mount: &'a MountName, origin: &Arc<Origin>) -> Self {
+        table.edit(mount, |report| report.proposed = Some(origin.clone()));
+        Self { table, mount, epoch: origin.epoch }
+    }
+}
+
+impl Drop for Proposal<'_> {
+    fn drop(&mut self) {
+        self.table.edit(self.mount, |report| drop(report.proposed.take_if(|origin| origin.epoch == self.epoch)));
+    }
 }
 
 /// Waits until a claim must stop waiting for the store. That requires that this node knows the claims of all reachable

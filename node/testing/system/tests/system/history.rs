@@ -6,7 +6,7 @@ use crate::programmes::wait_playing;
 
 const MOUNT: &str = "/live.mp3";
 
-fn set_title(cluster: &Cluster, credentials: &Credentials, n: usize, query: &str) {
+pub(crate) fn set_title(cluster: &Cluster, credentials: &Credentials, n: usize, query: &str) {
     let login = format!("{}:{}", credentials.username, credentials.password);
     let url = format!("http://{}/admin/metadata?mode=updinfo&mount={MOUNT}&{query}", Host::Node(n).ip());
     let output = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--fail", "--user", &login, &url]);

@@ -24,6 +24,7 @@ mod no_majority;
 mod operating;
 mod playlists;
 mod ports;
+mod privacy;
 mod programmes;
 mod programming;
 mod readme;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use autoradio_etcd::backup;
 use autoradio_machine::Level;
 use autoradio_system::{
-    Cluster, Host, TIMEOUT,
+    Cluster, Host, NumberedSource, Recording, Seizure, TIMEOUT,
     release::{
         shell_ok, state, wait_healthy, work_dir,
         workload::{every_command, move_leader, newest_snapshot, wait_alike, write_until_snapshot},
@@ -148,4 +148,40 @@ fn snapshots_are_sent_in_both_directions() {
     (1..=2).for_each(|n| upgrade(&mut cluster, n));
     every_command(&cluster, 2, 5);
     wait_alike(&cluster, 3);
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and the latest release"]
+fn upgrade_destroys_the_key_of_listener_hashes_and_keeps_the_figures() {
+    const AGENT: &str = "Telltale/7.3";
+    let mut cluster = old_cluster(3);
+    cluster.testbed.enter(Host::Client);
+    let source = NumberedSource::start(Host::Node(1), &cluster.create_mount(1, "/live.mp3"), b'A');
+    for n in 1..=3 {
+        let (url, options) = (format!("http://{}/live.mp3", Host::Node(n).ip()), ["-A", AGENT, "--retry", "9"]);
+        wait_until("the mount plays", TIMEOUT, || cluster.origin(n, "/live.mp3"));
+        Recording::with_options(&cluster.testbed, &n.to_string(), &url, &options).wait_more(100_000, TIMEOUT);
+    }
+    drop(source);
+    write_until_snapshot(&cluster, 1, 0);
+    let figures = |cluster: &Cluster| {
+        let total = cluster.json(2, &["stats"])["total"].take();
+        ["listener_hours", "peak_listeners", "unique_listeners", "sessions"].map(|name| total[name].clone())
+    };
+    let (before, hashes) = (figures(&cluster), cluster.listener_hashes(2));
+    assert_eq!((&before[2], hashes.len()), (&1.into(), 1));
+    assert!(!Seizure::of(&cluster, 3, &[]).files_with_key(AGENT, &hashes).is_empty());
+
+    (1..=3).for_each(|n| replace(&mut cluster, 3, n, None));
+    // The old logs keep the source's address.
+    let is_log = |file: &&std::path::Path| file.extension().is_some_and(|ending| ending == "log");
+    wait_until("no data folder has the key or the source's address", 4 * TIMEOUT, || {
+        let seizure = Seizure::of(&cluster, 3, &[]);
+        (seizure.files_with_client_address().iter().all(is_log) && seizure.files_with_key(AGENT, &hashes).is_empty())
+            .then_some(())
+    });
+    assert_eq!(figures(&cluster), before);
+    (1..=3).for_each(|n| replace(&mut cluster, 3, n, None));
+    wait_alike(&cluster, 3);
+    assert_eq!(figures(&cluster), before);
 }

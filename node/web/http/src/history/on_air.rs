@@ -260,7 +260,9 @@ fn source_of(catalog: &Catalog, mount: &MountName, source: &EpochSource) -> Opti
         EpochKind::Fallback => SourceKind::Fallback,
         EpochKind::Silence | EpochKind::Unknown => return None,
     };
-    let agent = sanitize::line(&redact::urls_in(&source.agent));
+    // An encoder's user agent may identify a person (invariant 18). Any other agent names an input.
+    let input = if source.kind == EpochKind::Source { "" } else { &source.agent };
+    let agent = sanitize::line(&redact::urls_in(input));
     let dj_id = if source.dj.is_empty() { None } else { catalog.dj_id(mount, &source.dj) };
     Some(Source { kind, dj: source.dj.clone(), dj_id, agent })
 }

@@ -120,7 +120,7 @@ async fn acquire_permit(
     if let Err(full) = &entered
         && state.limit_warning().is_due()
     {
-        tracing::warn!(%from, "connection rejected: {full}");
+        tracing::warn!("connection rejected: {full}");
     }
     entered.ok().map(Arc::new)
 }

@@ -82,7 +82,7 @@ pub(crate) async fn source(state: ServerState, request: Request, mount: MountNam
         && icecast_knows_mount(&state, &mount).await
         && let Some(url) = for_source(&ctx.view.now(), &mount, request.head.basic_auth())
     {
-        tracing::info!(%mount, from = %request.from, "source redirected to an Icecast; encoders that do not follow redirects can use /_stream{mount}");
+        tracing::info!(%mount, from = ctx.raft.source_detail(request.from), "source redirected to an Icecast; encoders that do not follow redirects can use /_stream{mount}");
         return request.respond(&redirect_source(&url, &date::now())).await;
     }
     source::serve(state, request, mount).await

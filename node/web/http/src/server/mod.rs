@@ -79,6 +79,7 @@ pub fn start(
     inlets: Option<Inlets>,
 ) -> Vec<SocketAddr> {
     let addresses = listeners.http.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+    context.access.anonymizer().resume(std::mem::take(&mut saved.listener_keys));
     crate::history::start(context, inlets.as_ref().map(|inlets| inlets.icecast().clone()));
     if let Some(inlets) = &inlets {
         icecast_bans::start(context, inlets.icecast().clone());

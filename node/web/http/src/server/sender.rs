@@ -42,7 +42,7 @@ pub(crate) async fn run(
     if pump.would_repeat() {
         // Close without sending a report. Every version of `radioctl send` then tries the next node, which takes over
         // this claim.
-        tracing::info!(%mount, from = %client.address, "sender refused: another node has already received newer audio from this sender");
+        tracing::info!(%mount, from = ctx.raft.source_detail(client.address), "sender refused: another node has already received newer audio from this sender");
         return Ok(());
     }
     let counted = ctx.handover.stream();
@@ -56,7 +56,7 @@ pub(crate) async fn run(
     };
     let (epoch, is_on_air, from) = (pump.epoch(), pump.is_on_air(), client.address);
     drop((pump, counted));
-    tracing::info!(%mount, %from, epoch, "off air: {ended}");
+    tracing::info!(%mount, from = ctx.raft.source_detail(from), epoch, "off air: {ended}");
     let is_kicked = is_on_air && ctx.raft.catalog().mounts.get(&mount).is_some_and(|it| it.kicked_epoch == epoch);
     let refused = match &ended {
         EndReason::Finished => String::new(),

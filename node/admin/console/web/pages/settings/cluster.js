@@ -7,6 +7,7 @@ import { isOwner } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, notice } from "../../lib/ui.js";
 import { withLabel } from "../../lib/words.js";
+import { privacyActions } from "./privacy.js";
 import { groupsOf } from "./sections.js";
 import { valueField } from "./value-field.js";
 
@@ -161,5 +162,5 @@ export async function settingsTab({ signal, every }, section) {
   }
   show(first);
   every(REFRESH_MS, refresh);
-  return groups.map(({ title, list }) => card(title, list));
+  return groups.map(({ title, list }) => card(title, list, title === "Privacy" && privacyActions()));
 }

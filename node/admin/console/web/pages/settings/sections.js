@@ -58,12 +58,13 @@ export const SECTIONS = [
       {
         title: "Statistics",
         labels: {
-          history: "Record history",
+          history: "Listener statistics",
           "history-retention": "Keep sessions for",
           "history-totals-retention": "Keep daily totals for",
           "country-database": "Country database",
         },
       },
+      { title: "Privacy", labels: { "log-source-addresses": "Log the addresses of sources" } },
       {
         title: "Archive",
         labels: {

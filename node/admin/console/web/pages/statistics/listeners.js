@@ -22,6 +22,9 @@ const peak = row => (row.peak_listeners === null ? "–" : formatNumber(row.peak
 /** @param {Api.StatsRow} row */
 const unique = row =>
   row.unique_listeners === null ? "–" : `${row.unique_is_estimate ? "~" : ""}${formatNumber(row.unique_listeners)}`;
+/** @param {Api.StatsRow} row */
+const uniqueHint = row =>
+  [row.unique_is_daily_average && "Daily average", row.unique_is_estimate && "Estimated"].filter(Boolean).join(" · ");
 
 /**
  * Ranks rows by the time listened, and sums up those that do not fit.
@@ -169,7 +172,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
     h(
       "div",
       { class: "stats" },
-      stat("Unique listeners", unique(total)),
+      stat("Unique listeners", unique(total), uniqueHint(total)),
       stat("Peak listeners", peak(total), `${formatNumber(total.average_listeners, 1)} on average`),
       stat("Listener hours", hours(total)),
       stat("Sessions", formatNumber(total.sessions), `${formatDuration(total.mean_session_ms)} on average`),
