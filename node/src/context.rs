@@ -1,6 +1,6 @@
 //! The state shared by all parts of a node.
 
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_admin::{NoNode, NodeHandle, RestartState};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
@@ -65,6 +65,8 @@ pub struct Context {
     pub config_mistakes: Problems,
     /// What keeps this node from restarting.
     pub restart: RestartState,
+    /// The addresses of the DNS server, which follow those of the machine.
+    pub dns_listen: watch::Sender<Vec<SocketAddr>>,
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
@@ -83,6 +85,7 @@ impl Context {
         let (peers, clock) = (raft.peers().clone(), raft.clock().clone());
         let (problems, config_mistakes) = (Problems::default(), Problems::default());
         let https = https_context(&config, &raft, &view);
+        let dns_listen = watch::Sender::new(config.dns_listen.clone());
         let files = autoradio_files::Context {
             data_dir: config.data_dir.clone(),
             raft: raft.clone(),
@@ -132,6 +135,7 @@ impl Context {
             problems,
             config_mistakes,
             restart: RestartState::default(),
+            dns_listen,
             metrics,
             stop,
             tasks,

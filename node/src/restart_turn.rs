@@ -1,7 +1,7 @@
 //! Makes nodes restart one at a time. A node stores two keys before it exits:
 //!
 //! - A lock with a lease. Its next process releases the lock once it is ready. Meanwhile, its sources keep their mounts.
-//! - Its id as the *previous node*, without a lease. No other node restarts until that node is healthy.
+//! - Its id in the list of *previous nodes*, without a lease. No other node restarts while one of those is not healthy.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ const TTL_S: i64 = 120;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay between becoming ready and releasing the lock. It lets this node's sources reclaim their mounts.
 const SETTLING: Duration = Duration::from_secs(2);
-/// How long a node stays the previous one after it is back. If it fails later, the restart is hardly the cause.
+/// How long a node stays in that list after it is back. If it fails later, the restart is hardly the cause.
 const PROBATION: Duration = Duration::from_secs(60);
 const MAJORITY: &str = "a majority is reachable";
 
@@ -37,8 +37,27 @@ fn read(raft: &RaftHandle, key: Bytes) -> Option<KeyValue> {
     raft.read(|machine| machine.range(&request)).ok()?.kvs.into_iter().next()
 }
 
-fn node_in(previous: &KeyValue) -> Option<NodeId> {
-    NodeId::from_str_radix(str::from_utf8(&previous.value).ok()?, 16).ok()
+/// The previous nodes, and the condition that the list has not changed since.
+fn previous(raft: &RaftHandle) -> (Vec<NodeId>, Compare) {
+    let stored = read(raft, PREVIOUS_KEY).unwrap_or_default();
+    let ids = String::from_utf8_lossy(&stored.value);
+    let nodes = ids.split(' ').filter_map(|id| NodeId::from_str_radix(id, 16).ok());
+    (nodes.collect(), Compare::unchanged_since(PREVIOUS_KEY, stored.mod_revision))
+}
+
+fn put(key: Bytes, value: String, lease: i64) -> Op {
+    Op::Put(PutRequest { key, value: value.into(), lease, ..PutRequest::default() })
+}
+
+/// Stores the list with or without this node. Nodes that were removed drop out.
+fn put_previous(raft: &RaftHandle, mut nodes: Vec<NodeId>, has_own: bool) -> Op {
+    let catalog = raft.catalog();
+    nodes.retain(|node| *node != raft.node_id() && catalog.members.contains_key(node));
+    nodes.extend(has_own.then(|| raft.node_id()));
+    if nodes.is_empty() {
+        return Op::Delete(DeleteRequest { key: PREVIOUS_KEY, ..DeleteRequest::default() });
+    }
+    put(PREVIOUS_KEY, Vec::from_iter(nodes.into_iter().map(hex_id)).join(" "), 0)
 }
 
 /// What this node must wait for, as far as its own state shows. The text completes "after".
@@ -48,8 +67,7 @@ pub(crate) fn awaited(context: &Context) -> Option<String> {
         return None;
     }
     let holder = read(raft, LOCK_KEY).map(|lock| String::from_utf8_lossy(&lock.value).into_owned());
-    let previous = read(raft, PREVIOUS_KEY).as_ref().and_then(node_in);
-    let name = match previous.filter(|node| must_wait_for(&view, *node)) {
+    let name = match previous(raft).0.into_iter().find(|node| must_wait_for(&view, *node)) {
         Some(node) => Some(node_label(&view, node)),
         None => holder.filter(|name| *name != context.config.name),
     };
@@ -79,8 +97,9 @@ async fn try_take(context: &Context, is_forced: bool) -> Result<Option<String>, 
     let raft = &context.raft;
     raft.barrier().await?;
     // Read the revisions before the decision, so that the transaction fails if its inputs have changed.
-    let unchanged = |key: Bytes| Compare::unchanged_since(key.clone(), read(raft, key).map_or(0, |it| it.mod_revision));
-    let compare = vec![unchanged(LOCK_KEY), unchanged(PREVIOUS_KEY)];
+    let (nodes, same_nodes) = previous(raft);
+    let same_lock = Compare::unchanged_since(LOCK_KEY, read(raft, LOCK_KEY).map_or(0, |lock| lock.mod_revision));
+    let compare = vec![same_lock, same_nodes];
     if let Some(awaited) = awaited(context).filter(|_| !is_forced) {
         return Ok(Some(awaited));
     }
@@ -89,9 +108,7 @@ async fn try_take(context: &Context, is_forced: bool) -> Result<Option<String>, 
         Response::Lease { id, .. } => id,
         _ => return Ok(Some("the cluster grants a lease".into())),
     };
-    let put =
-        |key, value: String, lease| Op::Put(PutRequest { key, value: value.into(), lease, ..PutRequest::default() });
-    let success = vec![put(LOCK_KEY, context.config.name.clone(), lease), put(PREVIOUS_KEY, hex_id(raft.node_id()), 0)];
+    let success = vec![put(LOCK_KEY, context.config.name.clone(), lease), put_previous(raft, nodes, true)];
     raft.propose(Command::Txn(TxnRequest { compare, success, failure: vec![] })).await?;
     let is_taken = read(raft, LOCK_KEY).is_some_and(|lock| lock.lease == lease);
     Ok((!is_taken).then(|| awaited(context).unwrap_or_else(|| "another node's restart".into())))
@@ -100,24 +117,23 @@ async fn try_take(context: &Context, is_forced: bool) -> Result<Option<String>, 
 /// Removes the keys of this node's last restart. Call this after the node has caught up.
 pub(crate) async fn release(context: &Context) {
     let raft = &context.raft;
-    let previous = read(raft, PREVIOUS_KEY).filter(|previous| node_in(previous) == Some(raft.node_id()));
     if let Some(lock) = read(raft, LOCK_KEY).filter(|lock| lock.value == context.config.name) {
         sleep(SETTLING).await;
         if let Err(error) = raft.propose(Command::LeaseRevoke { id: lock.lease }).await {
             tracing::info!(%error, "cannot release the restart lock; it will expire");
         }
     }
-    let Some(previous) = previous else { return };
-    let delete = Command::Txn(TxnRequest {
-        compare: vec![Compare::unchanged_since(PREVIOUS_KEY, previous.mod_revision)],
-        success: vec![Op::Delete(DeleteRequest { key: PREVIOUS_KEY, ..DeleteRequest::default() })],
-        failure: vec![],
-    });
     let mut views = context.view.watch();
-    while views.until(|view| is_back(view, view.me)).await.is_ok() {
-        let relapse = timeout(PROBATION, views.until(|view| !is_back(view, view.me))).await;
-        if relapse.is_err() && raft.propose(delete.clone()).await.is_ok() {
-            return;
+    while previous(raft).0.contains(&raft.node_id()) && views.until(|view| is_back(view, view.me)).await.is_ok() {
+        if timeout(PROBATION, views.until(|view| !is_back(view, view.me))).await.is_ok() {
+            continue;
+        }
+        let (nodes, same_nodes) = previous(raft);
+        let success = vec![put_previous(raft, nodes, false)];
+        if let Err(error) =
+            raft.propose(Command::Txn(TxnRequest { compare: vec![same_nodes], success, failure: vec![] })).await
+        {
+            tracing::info!(%error, "cannot end this node's probation after its restart; retrying");
         }
     }
 }

@@ -252,7 +252,8 @@ impl Session {
         let deadline = Instant::now() + limit;
         let keep = KeepClient::new(self.target.connect_to_socket(what, deadline).await?)
             .max_decoding_message_size(RESPONSE_BYTES_MAX);
-        let session = Self { timeout: limit, ..self.clone() };
+        // The response may only open a stream. The daemon's errors tell whether it has changed something.
+        let session = Self { timeout: limit, has_changed: std::sync::Arc::default(), ..self.clone() };
         session.await_response(what, Effect::Changes, deadline, call(keep)).await
     }
 }

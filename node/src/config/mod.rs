@@ -42,7 +42,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_cluster::membership::MemberEntry;
+use autoradio_cluster::peer::MemberEntry;
 use autoradio_machine::{Level, PublicFace, Settings};
 use autoradio_runtime::open_files::ConnectionLimits;
 

@@ -25,7 +25,7 @@ pub(super) async fn start(
     status::statsd::start(context);
     let dns = autoradio_dns::Context {
         view: context.view.watch(),
-        listen: config.dns_listen.clone(),
+        listen: context.dns_listen.subscribe(),
         connections: config.places.dns,
         rate_limit_per_s: config.dns_rate_limit_per_s,
         metrics: context.metrics.dns.clone(),

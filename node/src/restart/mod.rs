@@ -5,6 +5,7 @@ pub(crate) mod next_start;
 
 use std::time::Duration;
 
+use autoradio_admin::NoNode;
 use autoradio_runtime::{backoff::jittered, watched::WatchExt};
 use autoradio_watchdog::notify;
 use tokio::{signal::unix::Signal, sync::watch, time::sleep};
@@ -33,7 +34,17 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<No
         }
         let mut logged = String::new();
         // Look the node up each time, because it may be removed or recovered during the wait.
-        while let Ok(context) = contexts.value() {
+        loop {
+            let context = match contexts.value() {
+                Ok(context) => context,
+                // A recovery replaces the node while it waits.
+                Err(NoNode::Starting) if !logged.is_empty() => {
+                    notify::extend_timeout(&logged);
+                    sleep(RETRY_INTERVAL).await;
+                    continue;
+                }
+                Err(_) => return false,
+            };
             let Err(delay) = attempt(&context, &program).await else {
                 notify::extend_timeout("handing listeners and sources over");
                 return true;
@@ -47,7 +58,6 @@ pub(crate) async fn due(mut signal: Option<Signal>, contexts: watch::Receiver<No
             }
             sleep(jittered(delay)).await;
         }
-        return false;
     }
     std::future::pending().await
 }
@@ -64,7 +74,7 @@ async fn attempt(context: &Context, program: &Program) -> Result<(), Duration> {
     if let Some(awaited) = restart_turn::awaited(context).filter(|_| !is_forced && !has_failure) {
         return Err(wait_for(awaited));
     }
-    let failure = next_start::failure(program, context.config.clone()).await;
+    let failure = next_start::failure(program, context).await;
     let has_failure = failure.is_some();
     load.send_modify(|load| load.failure = failure);
     if has_failure {

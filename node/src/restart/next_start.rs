@@ -7,7 +7,6 @@ use std::{
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process::Stdio,
-    sync::Arc,
     time::Duration,
 };
 
@@ -17,7 +16,8 @@ use autoradio_text::sanitize;
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use crate::{
-    config::{self, Config},
+    config::{self, Config, ProgramMode},
+    context::Context,
     daemon::identity,
     entry::USAGE_ERROR,
 };
@@ -45,15 +45,18 @@ impl Program {
     }
 }
 
-/// Why the next start would fail, if that is known. `running` is the configuration of the running node.
-pub(crate) async fn failure(program: &Program, running: Arc<Config>) -> Option<String> {
+/// Why the next start would fail, if that is known.
+pub(crate) async fn failure(program: &Program, context: &Context) -> Option<String> {
+    let (running, own_ports) = (context.config.clone(), own_ports(context));
     let check = async {
         let replacement = program.replacement();
         if let Some(path) = replacement {
             ask(path).await?;
         }
         match (spawn_blocking(config::reload).await, replacement) {
-            (Ok(Ok(next)), _) => spawn_blocking(move || check_after(&next, &running)).await.unwrap_or(Ok(())),
+            (Ok(Ok(next)), _) => {
+                spawn_blocking(move || check_after(&next, &running, &own_ports)).await.unwrap_or(Ok(()))
+            }
             (Ok(Err(reason)), None) => Err(reason),
             // Another version has other options, so only its own verdict counts.
             (Ok(Err(_)), Some(_)) | (Err(_), _) => Ok(()),
@@ -90,18 +93,25 @@ async fn ask(program: &Path) -> Result<(), String> {
 }
 
 /// Checks what only the running node can know: that the next one finds its data, and gets its new ports.
-fn check_after(next: &Config, running: &Config) -> Result<(), String> {
+fn check_after(next: &Config, running: &Config, own_ports: &[u16]) -> Result<(), String> {
     config::check_machine(next)?;
     if next.data_dir != running.data_dir && !matches!(identity::on_disk(next), Ok(Some(_))) {
         let (new, old) = (next.data_dir.display(), running.data_dir.display());
         return Err(format!("data-dir {new} does not hold this node's data; stop the node, and move {old} there"));
     }
-    let own = running.required_addresses().map(|(_, address)| address).chain(socket_unit::addresses());
-    let own_ports = Vec::from_iter(own.map(|address| address.port()));
     for (option, address) in next.required_addresses().filter(|(_, address)| !own_ports.contains(&address.port())) {
         try_port(address).map_err(|error| format!("--{option}: cannot listen on {address}: {error}"))?;
     }
     Ok(())
+}
+
+/// The ports that become free when this process and its Icecast exit.
+fn own_ports(context: &Context) -> Vec<u16> {
+    let (config, extra) = (&context.config, context.http.extra_ports.ports());
+    let icecast = (config.icecast != ProgramMode::Off).then_some(config.icecast_listen);
+    let required = config.required_addresses().map(|(_, address)| address);
+    let own = required.chain(socket_unit::addresses()).chain(config.https.listen.iter().copied()).chain(icecast);
+    own.map(|address| address.port()).chain(extra).collect()
 }
 
 fn try_port(address: SocketAddr) -> std::io::Result<()> {

@@ -75,7 +75,7 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
 /// Shows in the status why the next start would fail. Returns whether it would succeed.
 async fn check_next_start(daemon: &Daemon, program: &Program) -> bool {
     let Ok(context) = daemon.watch_context().value() else { return true };
-    let failure = next_start::failure(program, context.config.clone()).await;
+    let failure = next_start::failure(program, &context).await;
     context.restart.load.send_if_modified(|load| {
         if let Some(reason) = failure.as_ref().filter(|_| load.failure != failure) {
             tracing::warn!("the next start of the node would fail: {reason}");

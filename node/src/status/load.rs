@@ -52,6 +52,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
             && !ctx.stop.is_cancelled()
             && !ctx.http.logs.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
         is_behind: ctx.raft.consensus().is_behind(),
+        is_rolled_back: ctx.raft.consensus().is_rolled_back(),
         restart: ctx.restart.load.value(),
         public_ips: Vec::new(),
         moved: BTreeMap::new(),

@@ -13,7 +13,7 @@ pub struct Context {
     /// This node's view of the cluster, which has the domain and the healthy nodes.
     pub view: watch::Receiver<Arc<ClusterView>>,
     /// The addresses to listen on, over UDP and TCP. Empty disables DNS.
-    pub listen: Vec<SocketAddr>,
+    pub listen: watch::Receiver<Vec<SocketAddr>>,
     /// The number of file descriptors for TCP connections, across all addresses.
     pub connections: usize,
     /// Maximum UDP responses per second to each client network; 0 for no limit.

@@ -77,7 +77,8 @@ pub fn start(ctx: Context, supervisor: &Supervisor) {
 }
 
 async fn run(ctx: &Context, stop: CancellationToken) {
-    if ctx.listen.is_empty() {
+    let mut addresses = ctx.listen.clone();
+    if addresses.latest().is_empty() {
         ctx.metrics.state.set(DNS_OFF.into());
         return stop.cancelled().await;
     }
@@ -94,7 +95,8 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => {}
             _gone = views.until(|view| !has_domain(view)) => {}
-            () = serve(ctx, &own_stop, &tasks) => {}
+            () = serve(ctx, addresses.latest(), &own_stop, &tasks) => {}
+            Ok(()) = addresses.changed() => {}
         }
         drop(ended);
         tasks.close();
@@ -104,7 +106,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         if stop.is_cancelled() {
             return;
         }
-        tracing::info!("the cluster's domain was unset; no longer answering DNS queries");
+        tracing::info!("the cluster's domain was unset or the address has changed; closed the DNS sockets");
     }
 }
 
@@ -113,9 +115,8 @@ fn has_domain(view: &Arc<ClusterView>) -> bool {
 }
 
 /// Serves each address as soon as it can be bound. Runs until the future is dropped.
-async fn serve(ctx: &Context, stop: &CancellationToken, tasks: &TaskTracker) {
+async fn serve(ctx: &Context, mut unbound: Vec<SocketAddr>, stop: &CancellationToken, tasks: &TaskTracker) {
     let shared = Shared::new(ctx, stop.clone());
-    let mut unbound = ctx.listen.clone();
     let mut backoff = Backoff::new(BIND_BACKOFF.0, BIND_BACKOFF.1);
     loop {
         let mut failed = None;

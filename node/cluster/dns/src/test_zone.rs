@@ -43,6 +43,6 @@ pub(crate) fn add(view: &mut ClusterView, name: &str, kind: &str, value: &str) {
 
 /// A server configuration for a free loopback port, with 16 TCP connections and no rate limit.
 pub(crate) fn context(view: watch::Receiver<Arc<ClusterView>>) -> Context {
-    let listen = vec![SocketAddr::from(([127, 0, 0, 1], 0))];
+    let (_, listen) = tokio::sync::watch::channel(vec![SocketAddr::from(([127, 0, 0, 1], 0))]);
     Context { view, listen, connections: 16, rate_limit_per_s: 0, metrics: Metrics::default() }
 }

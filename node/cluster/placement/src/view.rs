@@ -174,6 +174,9 @@ pub struct Load {
     /// Whether the node lacks log entries that it should have by now, such as after a rollback of its disk.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_behind: bool,
+    /// Whether the node does not vote, because its disk was rolled back.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_rolled_back: bool,
     /// What keeps the node from restarting.
     #[serde(skip_serializing_if = "RestartLoad::is_clear")]
     pub restart: RestartLoad,

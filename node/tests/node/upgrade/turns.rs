@@ -49,3 +49,16 @@ async fn typo_stops_no_node_and_a_failed_start_stops_only_one() {
     services[2].signal(Signal::TERM);
     wait_for_end(&mut services[2]).await;
 }
+
+#[tokio::test]
+async fn node_that_dies_soon_after_its_restart_holds_back_the_last_one() {
+    let mut services = Service::cluster(3);
+    for service in &mut services[..2] {
+        service.signal(Signal::USR2);
+        wait_for_end(service).await;
+        service.start();
+    }
+    services[0].signal(Signal::KILL);
+    services[2].signal(Signal::USR2);
+    wait_for_status(&mut services[2], "restarts only after n0 is healthy again").await;
+}

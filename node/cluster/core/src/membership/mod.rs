@@ -26,7 +26,7 @@ pub use minimum_level::reach_minimum_level;
 pub use missing_voters::{describe_unreachable_voters, label};
 pub use moved_peers::{find_peers_at, follow_moved_peers};
 pub use old_peers::old_peers;
-pub use own_entry::{MemberEntry, publish_self, report_new_addresses};
+pub use own_entry::{publish_self, report_new_addresses};
 pub use reconciler::reconcile_membership;
 pub use report::{ProcessInstance, refresh_own_load, report_to_all};
 pub use token_join::{JoinOutcome, join_by_token};

@@ -12,25 +12,13 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    peer::MemberEntry,
     raft::{RaftError, RaftHandle},
     trust::TlsMode,
 };
 
 /// How long to wait for an update that the leader has accepted to be applied on this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The values that a node publishes about itself in the member list.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemberEntry {
-    /// The node's name.
-    pub name: String,
-    /// The URLs at which other nodes reach this node.
-    pub peer_urls: Vec<String>,
-    /// The URLs at which etcd clients reach this node.
-    pub client_urls: Vec<String>,
-    /// The addresses for listeners, and the node's capacity.
-    pub public: PublicFace,
-}
 
 /// Keeps this node's entry in the member list equal to [`crate::peer::Peers::own_entry`], until `stop`.
 pub fn publish_self(raft: RaftHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {

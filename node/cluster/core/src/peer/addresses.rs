@@ -2,12 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::NodeId;
+use autoradio_machine::{NodeId, PublicFace};
 use tokio::sync::watch;
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use super::{PeerUrl, Peers};
-use crate::{membership::MemberEntry, trust::PeerName};
+use crate::trust::PeerName;
+
+/// The values that a node publishes about itself in the member list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MemberEntry {
+    /// The node's name.
+    pub name: String,
+    /// The URLs at which other nodes reach this node.
+    pub peer_urls: Vec<String>,
+    /// The URLs at which etcd clients reach this node.
+    pub client_urls: Vec<String>,
+    /// The addresses for listeners, and the node's capacity.
+    pub public: PublicFace,
+}
 
 #[derive(Default)]
 pub(super) struct Addresses {

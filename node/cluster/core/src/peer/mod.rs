@@ -17,6 +17,7 @@ pub(crate) mod stream;
 mod urgent;
 pub mod wire;
 
+pub use addresses::MemberEntry;
 pub use connect::{MESSAGE_MAX_BYTES, PeerUrl, endpoint};
 pub use envelope::{CLUSTER_ID_MISMATCH, CallFrom, Envelope};
 pub use loads::Loads;

@@ -127,9 +127,13 @@ fn trial_problem(view: &ClusterView) -> Option<String> {
     })
 }
 
+fn is_rolled_back(view: &ClusterView, node: NodeId) -> bool {
+    alive_report(view, node).is_some_and(|report| report.load.is_rolled_back)
+}
+
 fn evaluate(view: &ClusterView, is_public: bool) -> Health {
-    let reachable: BTreeSet<NodeId> =
-        view.voters.iter().copied().filter(|id| reach::counts_for_majority(view, *id)).collect();
+    let votes = |id: &NodeId| reach::counts_for_majority(view, *id) && !is_rolled_back(view, *id);
+    let reachable: BTreeSet<NodeId> = view.voters.iter().copied().filter(votes).collect();
     let caught_up = reachable.iter().copied().filter(|id| is_caught_up(view, *id)).collect();
     let by_set = view.voters_by_set().map(|voters| fault_tolerance_of(voters, &caught_up));
     let fault_tolerance = by_set
@@ -147,8 +151,11 @@ fn evaluate(view: &ClusterView, is_public: bool) -> Health {
         // If this node's own port is blocked, omit the advice to fix the other nodes or the network.
         let is_blocked = closed.iter().any(|closed| closed.node == view.me && closed.open_to.is_empty());
         let advice = if is_blocked { "" } else { " Start the missing nodes or fix the network between them." };
+        let may_return =
+            is_blocked || moved::problem(view).is_some() || view.voters.iter().any(|id| is_unknown(view, *id));
+        let last_resort = if may_return { "" } else { " If they are all gone for good, run radioctl raft recover." };
         problems.push(format!(
-            "No majority: {} of {} voters reachable, {} needed. {}{advice}",
+            "No majority: {} of {} voters reachable, {} needed. {}{advice}{last_resort}",
             reachable.len(),
             view.voters.len(),
             fault_tolerance.quorum,
@@ -216,7 +223,7 @@ fn unfinished_change(view: &ClusterView) -> Option<String> {
 fn node_problems(view: &ClusterView, id: NodeId, has_majority: bool, problems: &mut Vec<String>) {
     let name = node_label(view, id);
     // Removing a node is a change, so it needs a majority.
-    let way_out = if has_majority { "remove the node" } else { "run radioctl raft recover here" };
+    let way_out = if has_majority { ", or remove the node if it is gone for good" } else { "" };
     match eligibility(view, id) {
         Err(IneligibleReason::Unreachable(_)) if is_unknown(view, id) => problems.push(format!(
             "The state of {name} is not known yet, because this server ({}) has just started.",
@@ -224,20 +231,18 @@ fn node_problems(view: &ClusterView, id: NodeId, has_majority: bool, problems: &
         )),
         // The node is running. Its blocked port is reported separately.
         Err(IneligibleReason::Unreachable(_)) if reach::is_up(view, id) => {}
-        Err(IneligibleReason::Unreachable(Some(age_ms))) => problems.push(format!(
-            "{name} has been unreachable for {} s. Start autoradio-node there, or {way_out} if it is gone for good.",
-            age_ms / 1000
-        )),
-        Err(IneligibleReason::Unreachable(None)) => problems.push(format!(
-            "{name} has been unreachable since this node started. Start autoradio-node there, or {way_out} if it is gone for good."
-        )),
-        Err(IneligibleReason::NotReady) => problems.push(format!("{name} is not ready: it is starting, catching up or stopping.")),
-        Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) => problems.push(format!(
-            "{name} gets no new listeners: {reason}. Raise the limit there or add a server."
-        )),
-        Err(reason @ IneligibleReason::BehindNat) => problems.push(format!(
-            "{name} gets no listeners: {reason}. Set --public-ip to the server's public address."
-        )),
+        Err(IneligibleReason::Unreachable(Some(age_ms))) => problems
+            .push(format!("{name} has been unreachable for {} s. Start autoradio-node there{way_out}.", age_ms / 1000)),
+        Err(IneligibleReason::Unreachable(None)) => problems
+            .push(format!("{name} has been unreachable since this node started. Start autoradio-node there{way_out}.")),
+        Err(IneligibleReason::NotReady) => {
+            problems.push(format!("{name} is not ready: it is starting, catching up or stopping."))
+        }
+        Err(reason @ (IneligibleReason::ClientsFull | IneligibleReason::BandwidthFull)) => {
+            problems.push(format!("{name} gets no new listeners: {reason}. Raise the limit there or add a server."))
+        }
+        Err(reason @ IneligibleReason::BehindNat) => problems
+            .push(format!("{name} gets no listeners: {reason}. Set --public-ip to the server's public address.")),
         Err(IneligibleReason::Starved) => problems.extend(view.loads.get(&id).map(|report| {
             let reason = isolation::reason(&report.load.starved);
             format!("{name} cannot serve some mounts: {reason}. It still serves the others, and recovers by itself.")
@@ -245,7 +250,10 @@ fn node_problems(view: &ClusterView, id: NodeId, has_majority: bool, problems: &
         Err(IneligibleReason::Drained | IneligibleReason::Unknown) | Ok(()) => {}
     }
     let Some(report) = alive_report(view, id) else { return };
-    if report.load.is_behind && !report.load.disk_full && report.load.complaint.is_empty() {
+    if report.load.is_rolled_back && !view.quorum {
+        problems
+            .push(format!("{name} was started from an older disk image, so it cannot vote until it has caught up."));
+    } else if report.load.is_behind && !report.load.disk_full && report.load.complaint.is_empty() {
         problems.push(format!("{name} lacks recent changes, and is catching up. Until then, it is no spare server."));
     }
     if report.load.disk_full {
@@ -360,7 +368,17 @@ mod tests {
         cluster.report(2).age_ms = 40_000;
         cluster.view.quorum = false;
         let problems = health(&cluster.view).problems;
-        assert!(problems[1].ends_with("or run radioctl raft recover here if it is gone for good."), "{problems:?}");
+        assert!(problems[0].ends_with("run radioctl raft recover.") && problems[1].ends_with("there."), "{problems:?}");
+    }
+
+    #[test]
+    fn rolled_back_node_is_no_part_of_a_majority() {
+        let mut cluster = Example::nodes(3);
+        cluster.report(3).age_ms = 40_000;
+        cluster.load(2).is_rolled_back = true;
+        cluster.view.quorum = false;
+        let problems = health(&cluster.view).problems;
+        assert!(problems[0].starts_with("No majority: 1 of 3") && problems[1].contains("older disk"), "{problems:?}");
     }
 
     #[test]
@@ -438,9 +456,9 @@ mod tests {
         let found = health(&cluster.view);
         assert_eq!(found.status, HealthStatus::Unavailable);
         insta::assert_snapshot!(found.problems.join("\n"), @r##"
-        No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks keep working; configuration changes need a majority. Start the missing nodes or fix the network between them.
-        host2 has been unreachable for 9 s. Start autoradio-node there, or run radioctl raft recover here if it is gone for good.
-        3 has been unreachable for 9 s. Start autoradio-node there, or run radioctl raft recover here if it is gone for good.
+        No majority: 1 of 3 voters reachable, 2 needed. Streams, sources and fallbacks keep working; configuration changes need a majority. Start the missing nodes or fix the network between them. If they are all gone for good, run radioctl raft recover.
+        host2 has been unreachable for 9 s. Start autoradio-node there.
+        3 has been unreachable for 9 s. Start autoradio-node there.
         "##);
     }
 

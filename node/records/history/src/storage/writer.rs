@@ -430,7 +430,7 @@ impl Writer {
         let max_bytes = self.space()?.database_max_bytes();
         // A replica keeps the sessions that the archive still lacks.
         let (duty, exported_ms) = self.state.with_value(|state| (state.duty, state.exported_until_ms));
-        let is_exporting = self.context.raft.settings().archive.is_some() && duty != HistoryRole::Standby;
+        let is_exporting = self.context.raft.settings().writable_archive().is_some() && duty != HistoryRole::Standby;
         let Open { store, reader, .. } = self.open.as_mut().ok_or(HistoryError::NotOpen)?;
         self.maintenance.step(&self.context, (store, reader), max_bytes, is_exporting.then_some(exported_ms))
     }
