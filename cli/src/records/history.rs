@@ -35,8 +35,8 @@ use crate::base::{
 
 /// What `erase-sessions` gives up, and what it does not reach.
 pub(crate) const ERASURE_LOSSES: &str = "Today's listener figures so far, all figures by hour or minute, and the audience \
-    of every play and spot are lost. Royalty reports need those audiences. Earlier days keep their totals. Backups \
-    and the archive keep the sessions that they have.";
+    of every play and spot are lost. Royalty reports need those audiences. Earlier days keep their totals, except for \
+    listeners that only an unreachable node has recorded. Backups and the archive keep the sessions that they have.";
 
 impl Session {
     pub(crate) async fn erase_sessions(&self) -> Result<Outcome, CliError> {

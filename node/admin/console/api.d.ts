@@ -34,6 +34,7 @@ declare namespace Api {
   type DownloadSettings = { allow_private: boolean | null; at: Array<string>; every_s: number | null; max_age_s: number | null; path: string | null; url: string | null };
   type EditTracksReply = { tracks: Array<TrackInfo>; warnings: Array<string> };
   type EpisodeInfo = { bytes: number; chapters: Array<ChapterInfo>; content_type: string; description: string; end_ms: number; expires_ms: number; guid: string; has_cover: boolean; id: string; kept_until_ms: number | null; length_ms: number; mount: string; number: number | null; regular_start: string; season: number | null; show_id: string; show_name: string; source: string; start_ms: number; state: string; title: string; trim_end_ms: number; trim_start_ms: number; untrimmed_length_ms: number; version: string };
+  type EraseSessionsReply = { before_ms: number; pending_nodes: Array<string> };
   type FileInfo = { bytes: number; mounts: Array<string>; name: string; ready: Array<string> };
   type Finding = FindingInfo & { fix: Message };
   type FindingInfo = { cure: string; severity: string; text: string; topic: string };
@@ -134,7 +135,7 @@ declare namespace Api {
   type SpotInfo = { aired: number; cut: number; listeners: number; missed: number; playlist: string; title: string; track: string };
   type Spots = { coverage: HistoryCoverage; items: Array<SpotAiring>; next_cursor: string | null; spots: Array<SpotInfo>; total: number };
   type StatsReply = { coverage: HistoryCoverage | null; rows: Array<StatsRow>; total: StatsRow | null };
-  type StatsRow = { average_listeners: number; episode_id: string | null; episode_plays: number | null; from_ms: number; key: string; listened_ms: number; mean_session_ms: number; mount: string | null; peak_listeners: number | null; session_lengths: Array<SessionLengthCount>; sessions: number; show_id: string | null; unique_is_estimate: boolean; unique_listeners: number | null; until_ms: number };
+  type StatsRow = { average_listeners: number; episode_id: string | null; episode_plays: number | null; from_ms: number; key: string; listened_ms: number; mean_session_ms: number; mount: string | null; peak_listeners: number | null; session_lengths: Array<SessionLengthCount>; sessions: number; show_id: string | null; unique_is_daily_average: boolean; unique_is_estimate: boolean; unique_listeners: number | null; until_ms: number };
   type Takeover = { open_ms: number };
   type Timeline = { alerts: Array<TimelineAlert>; changes: Array<AuditEntry>; coverage: HistoryCoverage; entries: Array<TimelineEntry>; total: AirTime };
   type TimelineAlert = { from_ms: number; is_delivered: boolean; title: string; until_ms: number };
@@ -218,6 +219,7 @@ declare namespace Api {
     "GET invitations": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_InvitationInfo };
     "POST invitations": { query: {}; body: { name: string; prefix?: string | null; role?: string | null }; reply: InviteUserReply };
     "POST join-commands": { query: {}; body: undefined; reply: JoinCommand };
+    "DELETE listener-sessions": { query: {}; body: undefined; reply: EraseSessionsReply };
     "GET missing-audio": { query: {}; body: undefined; reply: ListMissingReply };
     "GET mount-settings": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_MountSetting };
     "GET mounts": { query: {limit?: number; cursor?: string; q?: string; prefix?: string; state?: "playing" | "idle" | "impaired"; sort?: "name" | "listeners"}; body: undefined; reply: Page_MountRow };

@@ -189,14 +189,14 @@ async fn period_without_recording_stays_reported() {
     let context = cluster.context(0);
     complete_hours(context).await;
     put(context, "autoradio/cluster/history", "false").await;
-    wait_for_warning(context, ["the history", "is switched off"]).await;
+    wait_for_warning(context, ["listener statistics", "are switched off"]).await;
     // Each query makes the writer read the setting. A period needs two readings at different times.
     hours(context, 0).await;
     let first_ms = context.history.calendar().now_ms;
     eventually("the clock advances", async || (context.history.calendar().now_ms > first_ms + 1).then_some(())).await;
     hours(context, 0).await;
     put(context, "autoradio/cluster/history", "true").await;
-    wait_for_warning(context, ["the history", "was switched off between"]).await;
+    wait_for_warning(context, ["listener statistics", "were switched off between"]).await;
     let is_complete = async || hours(context, 600_000).await.1.warnings.is_empty().then_some(());
     eventually("an earlier range is complete", is_complete).await;
     cluster.shutdown().await;

@@ -197,7 +197,7 @@ pub fn claim_origin(mount: &MountName, expected_mod_revision: Revision, origin: 
         compare: vec![unchanged(key.clone(), expected_mod_revision)],
         success: vec![Op::Put(PutRequest {
             key: key.clone(),
-            value: origin.without_client().to_json(),
+            value: origin.to_json(),
             lease,
             ..PutRequest::default()
         })],

@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_proto::admin::StatusRequest;
+use autoradio_proto::admin::{StatusReply, StatusRequest};
 use autoradio_text::sanitize;
 use jiff::Timestamp;
 use serde_json::json;
@@ -76,6 +76,8 @@ impl Session {
             plain.exported(),
             journal(),
         );
+        // A rejection may name a person.
+        let status = status.map(|reply| StatusReply { rejected_sources: Vec::new(), ..reply });
         let reason = |error: CliError| error.to_string();
         [
             ("This machine", Ok(machine())),

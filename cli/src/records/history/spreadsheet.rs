@@ -147,7 +147,10 @@ mod tests {
         stats_csv(&Stats { coverage, mount: None, by: Grouping::Country, rows: vec![row], total }, &mut out).unwrap();
         let text = String::from_utf8(out).unwrap();
         assert!(text.starts_with("country,from,until,listener_hours,"), "{text}");
-        assert!(text.contains(",mean_session_s,sessions_0_to_60_s,sessions_from_60_s\nDE,"), "{text}");
-        assert!(text.ends_with(",1.5,0,,,false,0,0,4,1\n"), "{text}");
+        assert!(
+            text.contains(",mean_session_s,sessions_0_to_60_s,sessions_from_60_s,unique_is_daily_average\nDE,"),
+            "{text}"
+        );
+        assert!(text.ends_with(",1.5,0,,,false,0,0,4,1,false\n"), "{text}");
     }
 }

@@ -176,6 +176,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE api-tokens/{id}", Owner, 204, ""),
     ("GET audit", Owner, 200, ""),
     ("GET stats", Viewer, 200, ""),
+    ("DELETE listener-sessions", Owner, 200, ""),
     ("GET mounts/{mount}/plays", Viewer, 200, ""),
     ("GET mounts/{mount}/timeline", Viewer, 200, ""),
     ("GET mounts/{mount}/timeline/months", Viewer, 200, ""),

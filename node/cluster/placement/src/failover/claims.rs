@@ -116,7 +116,7 @@ impl ClaimInputs {
             if self.is_gone(claim.origin.node) || is_released || self.was_replaced(stored, mount, claim) {
                 origins.remove(mount);
             } else if claim.origin.lacks_client()
-                && let Some(origin) = self.reported(mount, claim)
+                && let Some(origin) = self.reported(mount, claim).filter(|origin| !origin.lacks_client())
             {
                 origins.insert(mount.clone(), Claim { epoch: claim.epoch, origin: origin.clone() });
             }

@@ -61,7 +61,14 @@ const PLAYS_HEADER: [&str; 12] = [
 #[derive(Default)]
 struct Usage {
     plays: u64,
-    performances: u64,
+    /// `None` if the sessions of all its plays are deleted.
+    performances: Option<u64>,
+}
+
+impl Usage {
+    fn performances(&self) -> String {
+        self.performances.map_or_else(String::new, |count| count.to_string())
+    }
 }
 
 struct Report<'a> {
@@ -104,6 +111,15 @@ fn missing_fields(track: &Track, kind: ReportKind) -> Vec<String> {
 /// The fields that identify a recording in a SoundExchange report.
 fn recording_fields(track: &Track, field: fn(&str) -> String) -> String {
     [&track.artist, &track.title, &track.isrc, &track.album, &track.label].map(|text| field(text)).join("|")
+}
+
+fn check_tracks(count: usize) -> Result<()> {
+    if count > MAX_REPORT_TRACKS {
+        return Err(Error::Invalid(format!(
+            "more than {MAX_REPORT_TRACKS} different tracks: report one mount at a time"
+        )));
+    }
+    Ok(())
 }
 
 fn country_label(code: &str) -> String {
@@ -195,19 +211,17 @@ impl Report<'_> {
         let summary = self.each_play(|play| {
             let usage = rows.entry(key_of(play)).or_default();
             usage.plays += 1;
-            for (code, count) in play.audience.iter().flat_map(|audience| &audience.countries) {
+            let Some(audience) = &play.audience else { return check_tracks(rows.len()) };
+            let own = usage.performances.get_or_insert(0);
+            for (code, count) in &audience.countries {
                 performances += count;
                 if self.counts(code) {
-                    usage.performances += count;
+                    *own += count;
                 } else if code.is_empty() {
                     unlocated_performances += count;
                 }
             }
-            if rows.len() > MAX_REPORT_TRACKS {
-                let message = format!("more than {MAX_REPORT_TRACKS} different tracks: report one mount at a time");
-                return Err(Error::Invalid(message));
-            }
-            Ok(())
+            check_tracks(rows.len())
         })?;
         Ok((rows, ReportSummary { performances, unlocated_performances, ..summary }))
     }
@@ -219,7 +233,7 @@ impl Report<'_> {
         let service =
             [self.request.service.as_str(), &self.request.category.to_string()].map(soundexchange_text).join("|");
         for (track, usage) in rows {
-            writeln!(output, "{service}|{track}|{}", usage.performances)?;
+            writeln!(output, "{service}|{track}|{}", usage.performances())?;
         }
         output.flush()?;
         Ok(summary)
@@ -235,7 +249,8 @@ impl Report<'_> {
         writeln!(output, "{}", header.collect::<Vec<_>>().join("|"))?;
         let service =
             [self.request.service.as_str(), &self.request.category.to_string()].map(soundexchange_ascii).join("|");
-        for ((mount, track), Usage { plays, performances }) in rows {
+        for ((mount, track), usage) in rows {
+            let (plays, performances) = (usage.plays, usage.performances());
             let countries = mounts.get(&mount).into_iter().flatten().filter(|(code, _)| self.counts(code));
             let (tuned, channel) = (hours(countries.map(|(_, time_ms)| time_ms).sum()), soundexchange_ascii(&mount));
             writeln!(output, "{service}|{track}|{performances}|{tuned:.2}|{channel}|{plays}")?;

@@ -132,10 +132,12 @@ impl Sum {
         self.end_day();
         let ((from_ms, until_ms), days) =
             (whole.unwrap_or(&self).range.unwrap_or_default(), whole.unwrap_or(&self).days);
+        // The partial days at the ends of a range count as one. A day can last 25 hours.
+        let divisor = days.min(((until_ms - from_ms - HOUR_MS).max(1) as u64).div_ceil(DAY_MS as u64));
         let figures = Figures {
-            unique: self.daily_uniques.div_ceil(days.max(1)),
-            unique_estimated: self.is_estimate,
-            unique_is_average: days > 1,
+            unique: self.daily_uniques.div_ceil(divisor.max(1)),
+            unique_estimated: self.is_estimate || (divisor == 1 && days > 1),
+            unique_is_average: divisor > 1,
             ..self.totals.into_figures(until_ms - from_ms)
         };
         StatsRow { key, from_ms, until_ms, figures }

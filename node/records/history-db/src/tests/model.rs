@@ -118,6 +118,7 @@ fn daily_uniques(sessions: &[&Session], from_ms: i64, until_ms: i64) -> Vec<u64>
 /// `all` are the sessions of every mount.
 fn assert_figures(found: &Figures, sessions: &[&Session], all: &[&Session], from_ms: i64, until_ms: i64) {
     let days = daily_uniques(all, from_ms, until_ms).len() as u64;
+    let days = days.min(((until_ms - from_ms - HOUR).max(1) as u64).div_ceil(DAY as u64));
     let active: Vec<_> = sessions.iter().filter(|session| session.within_ms(from_ms, until_ms) > 0).collect();
     let starts = active.iter().flat_map(|session| &session.connections).map(|(start_ms, _)| from_ms.max(*start_ms));
     let listening_at =

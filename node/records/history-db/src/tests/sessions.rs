@@ -139,3 +139,10 @@ fn listener_with_two_keys_on_one_day_makes_the_count_an_estimate() {
     let node = Node::with([listen(daily_hash(7, 0), T0, HOUR), listen(daily_hash(7, 9), T0 + 2 * HOUR, HOUR)]);
     assert_eq!((node.first_day().unique, node.first_day().unique_estimated), (2, true));
 }
+
+#[test]
+fn last_24_hours_have_the_listeners_of_both_days() {
+    let node = Node::with([listen(1, T0 + 20 * HOUR, HOUR), listen(2, T0 + 30 * HOUR, HOUR)]);
+    let total = node.stats(T0 + 12 * HOUR, T0 + 36 * HOUR, By::Hour).total;
+    assert_eq!((total.unique, total.unique_estimated, total.unique_is_average), (2, true, false));
+}

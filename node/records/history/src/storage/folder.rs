@@ -77,11 +77,12 @@ pub(super) fn erased_ms(folder: &Path) -> i64 {
     fs::read_to_string(folder.join(ERASED_MARK)).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-/// Ends an erasure. Damaged databases go too, because they cannot be cleaned.
+/// Ends an erasure. Damaged databases and restored backups go too, because they are not cleaned.
 pub(super) fn mark_erased(folder: &Path, before_ms: i64) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.file_name().to_string_lossy().contains(".damaged-") {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.contains(".damaged-") || name.starts_with("restored.db") || name.starts_with("restore.db-") {
             fs::remove_file(entry.path())?;
         }
     }

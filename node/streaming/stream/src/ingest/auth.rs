@@ -58,13 +58,15 @@ impl Identity {
 }
 
 /// The user name that a source has sent, unless its fields seem to be swapped.
-fn tried_user(credentials: &Credentials) -> &str {
-    match credentials {
-        Credentials::User { user, .. } | Credentials::GenericUser { user, .. } if !password::looks_generated(user) => {
-            user
-        }
-        _ => "",
-    }
+fn tried_user<'a>(mount: &Mount, credentials: &'a Credentials) -> &'a str {
+    let (Credentials::User { user, password } | Credentials::GenericUser { user, password }) = credentials else {
+        return "";
+    };
+    let mut accounts = mount.djs.keys().chain([&mount.username]);
+    let is_swapped = password::looks_generated(user.trim())
+        || user == password
+        || accounts.any(|account| account.eq_ignore_ascii_case(password.trim()));
+    if is_swapped { "" } else { user }
 }
 
 impl Ingest {
@@ -145,7 +147,7 @@ impl Ingest {
                 ((*user == mount.username || mount.djs.contains_key(user)).then_some(user.as_str()), password)
             }
         };
-        self.context().metrics.rejections.record_credentials(name.as_str(), from, tried_user(credentials));
+        self.context().metrics.rejections.record_credentials(name.as_str(), from, tried_user(mount, credentials));
         let readings = readings(mount, user, password);
         let found = self.first_match(&Vec::from_iter(&readings), from).await?.and_then(|index| readings.get(index));
         let reading = found.filter(|reading| reading.is_user_valid).ok_or(IngestError::Unauthorized)?;

@@ -2,8 +2,8 @@
 
 use autoradio_cluster::raft::{RaftError, RaftHandle};
 use autoradio_machine::{
-    Command, LeaseId, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin, origin_key,
-    release_origin,
+    Command, LeaseId, Level, Machine, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin,
+    origin_key, release_origin,
 };
 use autoradio_placement::deadline::STORE_TIMEOUT;
 use autoradio_runtime::watched::WatchReceiverExt;
@@ -45,7 +45,9 @@ pub(super) async fn store(
     if present > replaces {
         return Err(StoreError::Changed);
     }
-    match propose(raft, Command::Txn(claim_origin(mount, revision, origin, lease))).await {
+    // Nodes of earlier releases need the address to recognize a reconnect. The rise of the level erases it.
+    let origin = if raft.read(Machine::level) >= Level::ELEVENTH { origin.without_client() } else { origin.clone() };
+    match propose(raft, Command::Txn(claim_origin(mount, revision, &origin, lease))).await {
         Ok(ProposalResult { response: Response::Txn { succeeded: true, .. }, .. }) => Ok(()),
         // The other claim is in the catalog now, because the proposal was applied here.
         Ok(_) => Err(StoreError::Changed),

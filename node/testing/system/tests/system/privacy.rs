@@ -113,6 +113,7 @@ fn disks_logs_and_backups_reveal_no_address() {
     cluster.testbed.enter(Host::Client);
     let _source = NumberedSource::start(Host::Node(2), &cluster.create_mount(1, LIVE), b'A');
     let dj = cluster.create_dj(1, LIVE, "anna");
+    drop(cluster.radioctl_ok(1, &["dj", "edit", LIVE, "anna", "--priority", "10"]));
     let _dj = icecast_encoder(&cluster.testbed, &dj, "10.77.0.1:80");
     let encoders = broadcast_in_every_way(&cluster);
     let wrong = Credentials { mount: "/old.mp3".into(), username: "mallory".into(), password: "wrong".into() };

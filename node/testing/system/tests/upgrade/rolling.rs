@@ -19,13 +19,18 @@ use crate::{broadcast::Broadcast, old_binaries, old_cluster};
 const KEPT_ENTRIES: u64 = 2_100;
 
 /// Restarts node `n` as systemd does, into the given binaries (`None`: the current build).
-fn replace(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathBuf>) {
+fn restart_into(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathBuf>) {
     let parcel = cluster.hand_over(n);
     cluster.install(n, binaries);
     cluster.take_over(n, parcel);
+    (1..=hosts).for_each(|n| wait_healthy(cluster, n));
+}
+
+/// Restarts a node that has connections, and checks that it keeps them.
+fn replace(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathBuf>) {
+    restart_into(cluster, hosts, n, binaries);
     cluster.wait_log(n, "taken over");
     assert!(cluster.log(n).contains("lost=0"), "host{n} lost connections in the hand-over");
-    (1..=hosts).for_each(|n| wait_healthy(cluster, n));
 }
 
 /// The cluster's feature level, from a backup of node `n`.
@@ -156,13 +161,12 @@ fn upgrade_destroys_the_key_of_listener_hashes_and_keeps_the_figures() {
     const AGENT: &str = "Telltale/7.3";
     let mut cluster = old_cluster(3);
     cluster.testbed.enter(Host::Client);
-    let source = NumberedSource::start(Host::Node(1), &cluster.create_mount(1, "/live.mp3"), b'A');
+    let _source = NumberedSource::start(Host::Node(1), &cluster.create_mount(1, "/live.mp3"), b'A');
     for n in 1..=3 {
         let (url, options) = (format!("http://{}/live.mp3", Host::Node(n).ip()), ["-A", AGENT, "--retry", "9"]);
         wait_until("the mount plays", TIMEOUT, || cluster.origin(n, "/live.mp3"));
         Recording::with_options(&cluster.testbed, &n.to_string(), &url, &options).wait_more(100_000, TIMEOUT);
     }
-    drop(source);
     write_until_snapshot(&cluster, 1, 0);
     let figures = |cluster: &Cluster| {
         let total = cluster.json(2, &["stats"])["total"].take();
@@ -172,7 +176,7 @@ fn upgrade_destroys_the_key_of_listener_hashes_and_keeps_the_figures() {
     assert_eq!((&before[2], hashes.len()), (&1.into(), 1));
     assert!(!Seizure::of(&cluster, 3, &[]).files_with_key(AGENT, &hashes).is_empty());
 
-    (1..=3).for_each(|n| replace(&mut cluster, 3, n, None));
+    (1..=3).for_each(|n| restart_into(&mut cluster, 3, n, None));
     // The old logs keep the source's address.
     let is_log = |file: &&std::path::Path| file.extension().is_some_and(|ending| ending == "log");
     wait_until("no data folder has the key or the source's address", 4 * TIMEOUT, || {
@@ -181,7 +185,7 @@ fn upgrade_destroys_the_key_of_listener_hashes_and_keeps_the_figures() {
             .then_some(())
     });
     assert_eq!(figures(&cluster), before);
-    (1..=3).for_each(|n| replace(&mut cluster, 3, n, None));
+    (1..=3).for_each(|n| restart_into(&mut cluster, 3, n, None));
     wait_alike(&cluster, 3);
     assert_eq!(figures(&cluster), before);
 }

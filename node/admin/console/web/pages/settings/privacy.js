@@ -14,6 +14,7 @@ const LOSSES = [
   "today's listener figures so far",
   "all figures by hour or minute",
   "the audience of every play and spot, which royalty reports need",
+  "the listeners that only an unreachable server has recorded",
 ];
 
 async function eraseSessions() {
