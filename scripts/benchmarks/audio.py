@@ -19,7 +19,9 @@ from cluster import CLIENT, TIMEOUT_S, Cluster
 # 24 kHz, and too short for a number.
 FRAME_S = 0.024
 HEADERS = {8: b"\xff\xf3\x14\xc4", 32: b"\xff\xfb\x14\x44", 128: b"\xff\xfb\x94\x44"}
-SILENT_SIDE_INFORMATION = bytes(32)
+# The first byte of audio data gives a hum, so that the sources are no dead air. MPEG-2 has a shorter layout.
+STEREO_HUM = bytes([0, 0, 0, 8, 0, 0x5F, 0, 0, 0, 2]) + bytes(22)
+SIDE_INFORMATION = {8: bytes([0, 0, 0x40, 2, 0xF8, 0, 0, 0, 1]) + bytes(23), 32: STEREO_HUM, 128: STEREO_HUM}
 NUMBER = re.compile(rb"frame(\d{8})")
 NUMBER_BYTES = len(b"frame00000000")
 # A listener that receives less of the stream's bit rate cannot play it.
@@ -48,7 +50,7 @@ class Source:
 
     def write_due_frames(self, now: float) -> None:
         due = int((now - self.started) / FRAME_S) + 1
-        prefix = HEADERS[self.kbit_per_s] + SILENT_SIDE_INFORMATION
+        prefix = HEADERS[self.kbit_per_s] + SIDE_INFORMATION[self.kbit_per_s]
         size = round(bytes_per_s(self.kbit_per_s) * FRAME_S)
         frames = [(b"%sframe%08d" % (prefix, n)).ljust(size, b"U")[:size] for n in range(self.frames, due)]
         self.unsent += b"".join(frames)

@@ -29,6 +29,7 @@ import playout
 import prepare
 import preview
 import recording
+import silence
 import sizing
 import tables
 import tls
@@ -72,6 +73,7 @@ GOALS = {
     "library": f"a search, a sorted page and a folder each take under {library.REQUEST_MS_MAX} ms, "
     f"and a sync without changes under {library.SYNC_S_MAX} s; a day's preview takes under {preview.PREVIEW_S_MAX} s, "
     f"and adds under {preview.ADDED_GAP_MS_MAX} ms to a listener's longest gap",
+    "silence": f"at most {silence.PERCENT_PER_MOUNT_MAX} % of a core more per mount",
     "azuracast": f"a plan takes under {azuracast.SECONDS_MAX} s and {azuracast.MEMORY_MB_MAX} MB",
     "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
     "episodes": f"a download costs at most {episodes.CPU_RATIO_MAX} times nginx's CPU time and "
@@ -236,6 +238,8 @@ def make_parser() -> argparse.ArgumentParser:
     option("--rtt", type=float, default=0, help="round trip in ms")
     option("--loss", type=float, default=1, help="per cent in each direction, with --rtt")
 
+    option = benchmark(silence.silence, "CPU time of watching sources for silence", 9, "ffmpeg")
+    option("--mounts", type=int, default=100, help="of 128 kbit/s")
     benchmark(mount_cost.single, "CPU of one node with one source and no listeners", seconds=10)
 
     option = benchmark(off_air.off_air, "the cost of mounts that are only configured", 20, "icecast2 curl ffmpeg")

@@ -11,7 +11,7 @@ import sys
 import time
 
 # MPEG-1 layer III, 64 kbit/s, 48 kHz, stereo, with empty side information: silence, and the number as ancillary data.
-HEAD = b"\xff\xfb\x54\x00" + bytes(32)
+HEAD = b"\xff\xfb\x54\x00" + bytes([0, 0, 0, 8, 0, 0x5F, 0, 0, 0, 2]) + bytes(22)
 FRAME_BYTES = 192
 FRAME_S = 0.024
 WAIT_LIMIT_S = 120

@@ -9,7 +9,7 @@ mod views;
 
 use std::io::{self, Write};
 
-use autoradio_proto::admin::{EraseSessionsReply, EraseSessionsRequest, history_client::HistoryClient};
+use autoradio_proto::admin::{EraseSessionsReply, EraseSessionsRequest, PlaysRequest, history_client::HistoryClient};
 use autoradio_text::sanitize;
 use serde_json::json;
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ pub(crate) use self::{
     views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
 };
 use self::{
-    args::{HistoryArgs, ReportArgs, ReportKind, SpotsArgs, StatsArgs, TimelineArgs},
+    args::{PlayLogArgs, ReportArgs, ReportKind, SpotsArgs, StatsArgs, TimelineArgs},
     spreadsheet::{months_csv, plays_csv, spots_csv, stats_csv, timeline_csv},
 };
 use super::render;
@@ -99,10 +99,10 @@ impl Session {
         self.show_history(&stats, &stats.coverage, text, || stats_csv(&stats, io::stdout()))
     }
 
-    async fn plays(&self, args: &HistoryArgs) -> Result<Outcome, CliError> {
+    async fn plays(&self, PlayLogArgs { history: args, all }: &PlayLogArgs) -> Result<Outcome, CliError> {
         let what = format!("history {}", args.mount);
         let (mut client, calendar) = self.calendar(&what).await?;
-        let request = args.request(&calendar)?;
+        let request = PlaysRequest { all: *all, ..args.request(&calendar)? };
         let range = [request.from_ms, request.until_ms];
         let mut replies = self.collect(&what, client.plays(request), |_| Ok(())).await?;
         let plays = Plays {

@@ -41,6 +41,7 @@ pub(super) async fn start(
     Box::pin(http.access.start()).await;
     let addresses = autoradio_http::start(http, listeners, pages, saved, icecast.map(Inlets::new));
     tracing::info!(?addresses, "accepting sources and listeners");
+    autoradio_as_run::start(http.claims.context(), &http.reporter.history);
     autoradio_events::start(&autoradio_events::Context {
         raft: context.raft.clone(),
         view: context.view.clone(),

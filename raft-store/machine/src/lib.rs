@@ -105,7 +105,7 @@ pub use listening::{
 };
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
-pub use mount::{Latency, Mount, Picture};
+pub use mount::{Latency, Mount, Picture, SilenceRule};
 pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, IdleTimeout, KindRules, ORIGINS_PREFIX, Origin, OriginKind, RELAY_PRIORITY, Rank, SenderTurn,

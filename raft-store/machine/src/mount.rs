@@ -116,8 +116,8 @@ pub struct Mount {
     /// How long the mount must be without a source before the fallback starts. `None` means two seconds.
     #[serde(default)]
     pub fallback_after_ms: Option<u32>,
-    /// A source whose audio is silent for this long is reported and replaced by the fallback. `None` turns silence
-    /// detection off.
+    /// A source whose audio is silent for this long is reported and replaced by the fallback. 0 turns silence
+    /// detection off. [`Mount::silence_rule`] has the default.
     #[serde(default)]
     pub silence_after_ms: Option<u32>,
     /// The most recent takeover that an operator ordered.
@@ -225,6 +225,22 @@ pub struct Mount {
     /// The revision at which the mount's password last changed. Sources that logged in earlier are disconnected.
     #[serde(default)]
     pub logins_from: u64,
+    /// When someone last dismissed the notice of a lost source, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dismissed_ms: Option<u64>,
+}
+
+/// How a mount treats a silent source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SilenceRule {
+    /// The silence is reported once it has lasted this long.
+    pub after_ms: u32,
+    /// Whether the mount has the setting, and not the default.
+    pub is_set: bool,
+    /// Whether the playlists or the fallback then take over. Some feeds are quiet on purpose.
+    pub replaces: bool,
+    /// Whether a DJ replaces other audio only once they make a sound.
+    pub awaits_sound: bool,
 }
 
 impl Mount {
@@ -238,8 +254,10 @@ impl Mount {
     /// The valid values of `fallback_after_ms`. An interruption shorter than the minimum needs no fallback, and
     /// listeners would give up before a delay longer than the maximum.
     pub const FALLBACK_AFTER_MS: RangeInclusive<u32> = 500..=60_000;
-    /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause.
-    pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 1_000..=3_600_000;
+    /// The valid values of `silence_after_ms`. Silence of less than a second is a normal pause, so only 0 may be less.
+    pub const SILENCE_AFTER_MS: RangeInclusive<u32> = 0..=3_600_000;
+    const SILENCE_AFTER_MIN_MS: u32 = 1_000;
+    const SILENCE_AFTER_DEFAULT_MS: u32 = 30_000;
     /// The valid values of `record_s`: one minute to ten years.
     pub const RECORD_S: RangeInclusive<u32> = 60..=3_650 * 86_400;
     /// The valid values of `rewind_s`. Players download the whole playlist again and again, so it covers at most a day.
@@ -345,12 +363,27 @@ impl Mount {
         self.fallback_mounts().chain(&self.variants).chain(self.transcode.as_ref().map(|transcode| &transcode.source))
     }
 
+    /// What happens when a source is silent. `None` if the mount's sources are not watched.
+    #[must_use]
+    pub fn silence_rule(&self) -> Option<SilenceRule> {
+        let (has_playlists, is_set) = (!self.playlist.is_empty(), self.silence_after_ms.is_some());
+        // A transcoder's silence is reported for its input.
+        let after_ms = self.silence_after_ms.or(self.transcode.is_none().then_some(Self::SILENCE_AFTER_DEFAULT_MS));
+        let rule =
+            |after_ms| SilenceRule { after_ms, is_set, replaces: is_set || has_playlists, awaits_sound: has_playlists };
+        after_ms.filter(|ms| *ms > 0).map(rule)
+    }
+
     /// Checks the settings and the DJs. The API calls this before it proposes a change, also in a dry run.
     pub fn check_settings(&self) -> Result<(), InvalidValue> {
         check_duration("burst_ms", self.burst_ms, Self::BURST_MS)?;
         check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
         check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
-        check_duration("silence_after_ms", self.silence_after_ms, Self::SILENCE_AFTER_MS)?;
+        check_duration(
+            "silence_after_ms",
+            self.silence_after_ms.filter(|ms| *ms > 0),
+            Self::SILENCE_AFTER_MIN_MS..=*Self::SILENCE_AFTER_MS.end(),
+        )?;
         check_duration("source_timeout_ms", self.source_timeout_ms, Self::SOURCE_TIMEOUT_MS)?;
         check_long_duration("record_s", self.record_s, Self::RECORD_S)?;
         check_long_duration("rewind_s", self.rewind_s, Self::REWIND_S)?;

@@ -25,7 +25,7 @@ pub(crate) enum HistoryCommand {
     Stats(StatsArgs),
     /// List the titles that a mount played, with their audience
     #[command(after_help = format!("{TIMES}\n\nExample: radioctl history /live.mp3 --from yesterday --until today"))]
-    History(HistoryArgs),
+    History(PlayLogArgs),
     /// List the airings of a mount's spots and other inserts with their audience, and the missed ones with their reasons
     #[command(after_help = format!("{TIMES}\n\n\
         Example: radioctl spots /live.mp3 --from yesterday --until today\n\
@@ -131,8 +131,18 @@ impl HistoryArgs {
     pub(crate) fn request(&self, calendar: &Calendar) -> Result<PlaysRequest, TimeError> {
         let (from_ms, until_ms) =
             calendar.range(self.from.as_deref(), self.until.as_deref(), |last| last.checked_sub(24.hours()))?;
-        Ok(PlaysRequest { mount: self.mount.clone(), from_ms, until_ms })
+        Ok(PlaysRequest { mount: self.mount.clone(), from_ms, until_ms, all: false })
     }
+}
+
+/// The options of `history`.
+#[derive(Debug, Args)]
+pub(crate) struct PlayLogArgs {
+    #[command(flatten)]
+    pub history: HistoryArgs,
+    /// Also list inserts, untitled audio, silence and the time off air
+    #[arg(long)]
+    pub all: bool,
 }
 
 /// The options of `spots`.
@@ -143,7 +153,7 @@ pub(crate) struct SpotsArgs {
     /// List only this playlist or break
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub playlist: Option<String>,
-    /// List only this track, by its id, path or title; missed airings have no track
+    /// List only this track, by its id, path or title, and the missed airings of its playlists
     #[arg(long, value_name = "TRACK", value_parser = NonEmptyStringValueParser::new())]
     pub track: Option<String>,
 }
@@ -151,7 +161,7 @@ pub(crate) struct SpotsArgs {
 impl SpotsArgs {
     /// Builds the request.
     pub(crate) fn request(&self, calendar: &Calendar) -> Result<SpotsRequest, TimeError> {
-        let PlaysRequest { mount, from_ms, until_ms } = self.history.request(calendar)?;
+        let PlaysRequest { mount, from_ms, until_ms, .. } = self.history.request(calendar)?;
         let (playlist, track) = (self.playlist.clone().unwrap_or_default(), self.track.clone().unwrap_or_default());
         Ok(SpotsRequest { mount, from_ms, until_ms, playlist, track })
     }

@@ -52,13 +52,13 @@ pub(crate) fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
 
 /// Writes one row per play.
 pub(crate) fn plays_csv(plays: &Plays, out: impl io::Write) -> io::Result<()> {
-    let header = "start length_s text artist title album label isrc dj listeners unique_listeners playlist";
+    let header = "start length_s text artist title album label isrc dj listeners unique_listeners playlist kind cause";
     let row = |play: &Play| {
         let tags = [&play.artist, &play.title, &play.album, &play.label, &play.isrc, &play.dj];
         let mut cells = vec![play.start.clone(), play.length_s.to_string(), text(Some(&play.text))];
         cells.extend(tags.map(|tag| text(tag.as_ref())));
         cells.extend([play.listeners, play.unique_listeners].map(number));
-        cells.push(text(play.playlist.as_ref()));
+        cells.extend([play.playlist.as_ref(), Some(&play.kind), play.cause.as_ref()].map(text));
         cells
     };
     write(out, header.split(' ').map(String::from).collect(), plays.plays.iter().map(row))
@@ -133,7 +133,7 @@ mod tests {
         let (coverage, [mount, from, until]) = (Coverage::of([].into_iter()), <[String; 3]>::default());
         let mut out = Vec::new();
         plays_csv(&Plays { coverage, mount, from, until, plays: vec![Play::new(play, &berlin())] }, &mut out).unwrap();
-        let row = "1970-01-01T01:00:00+01:00,1.5,\"'=1+1, \"\"x\"\"\",'@a\u{fffd}b,,'-Ü,,,,3,,";
+        let row = "1970-01-01T01:00:00+01:00,1.5,\"'=1+1, \"\"x\"\"\",'@a\u{fffd}b,,'-Ü,,,,3,,,song,";
         assert_eq!(String::from_utf8(out).unwrap().lines().nth(1), Some(row));
     }
 

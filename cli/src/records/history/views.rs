@@ -155,7 +155,9 @@ pub(crate) struct Play {
     pub start: String,
     /// The start, in milliseconds since 1970.
     pub start_ms: u64,
-    /// The length.
+    /// The end, in milliseconds since 1970.
+    pub end_ms: u64,
+    /// The time on air, without interruptions.
     pub length_s: f64,
     /// The artist and the title in one text.
     pub text: String,
@@ -177,6 +179,12 @@ pub(crate) struct Play {
     pub listeners: Option<u64>,
     /// The distinct listeners among those sessions.
     pub unique_listeners: Option<u64>,
+    /// The time listened, summed over those sessions.
+    pub listened_s: Option<f64>,
+    /// `song`, `insert`, `untitled`, `fallback`, `silence`, `off_air` or `unknown`.
+    pub kind: String,
+    /// Why the mount lacked its usual audio.
+    pub cause: Option<String>,
 }
 
 impl Play {
@@ -185,6 +193,7 @@ impl Play {
         Self {
             start: calendar.rfc3339(play.start_ms),
             start_ms: play.start_ms,
+            end_ms: play.end_ms.max(play.start_ms + play.length_ms),
             length_s: seconds(play.length_ms),
             text: play.text,
             artist: non_empty(play.artist),
@@ -196,6 +205,9 @@ impl Play {
             playlist: non_empty(play.playlist),
             listeners: play.listeners,
             unique_listeners: play.unique_listeners,
+            listened_s: play.listened_ms.map(seconds),
+            kind: non_empty(play.kind).unwrap_or_else(|| "song".into()),
+            cause: non_empty(play.cause),
         }
     }
 }

@@ -112,7 +112,12 @@ pub(crate) fn plays(plays: &Plays, range: [u64; 2], calendar: &Calendar, style: 
             vec![calendar.local(play.start_ms), length(play.length_s.round() as u64), number(play.listeners)];
         cells.extend(has_djs.then(|| play.dj.clone().unwrap_or_default()));
         cells.extend(has_playlists.then(|| play.playlist.clone().unwrap_or_default()));
-        cells.push(play.text.clone());
+        let detail = play.cause.as_ref().unwrap_or(&play.text);
+        cells.push(if play.kind == "song" {
+            play.text.clone()
+        } else {
+            format!("[{}] {detail}", play.kind.replace('_', " "))
+        });
         cells
     };
     let mut columns = vec![("START", Text), ("LENGTH", Number), ("LISTENERS", Number)];

@@ -158,6 +158,7 @@ impl<'a> Engine<'a> {
                 (dispatch, error)
             }));
         }
+        self.ctx.reporter.lost_sources.send_replace(self.monitor.memory.lost_sources());
         if raft.clock().is_settled() {
             let history = &self.ctx.reporter.history;
             self.notes.update(history, &self.monitor.observation, history.now_ms());

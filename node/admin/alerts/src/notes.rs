@@ -43,7 +43,17 @@ impl Notes {
                 return;
             }
         }
-        self.mounts.retain(|mount, _| observation.mounts.contains_key(mount));
+        for (mount, _) in self.mounts.extract_if(.., |mount, _| !observation.mounts.contains_key(mount)) {
+            if observation.is_witness {
+                let note = Note {
+                    kind: NoteKind::Deleted,
+                    text: String::new(),
+                    show: String::new(),
+                    is_for_all_mounts: false,
+                };
+                history.note(&mount, now_ms, note).set_end(now_ms + 1);
+            }
+        }
         for (mount, state) in &observation.mounts {
             self.update_mount(history, mount, state, now_ms);
         }
@@ -91,7 +101,7 @@ mod tests {
         history.start(0);
         for (now_ms, state) in polls {
             let mounts = [(MountName::parse("/a").unwrap(), state.clone())].into();
-            notes.update(&history, &Observation { mounts, alerts: Vec::new() }, *now_ms);
+            notes.update(&history, &Observation { mounts, ..Observation::default() }, *now_ms);
         }
         let parts = history.drain().unwrap().parts.into_iter();
         let mut found: Vec<_> = parts

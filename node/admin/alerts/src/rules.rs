@@ -117,12 +117,8 @@ impl Monitor {
         }
         self.turns.retain(|id, _| alerts.iter().any(|alert| alert.id == *id));
         let is_witness = witness::is_witness(facts);
-        let mut findings = if is_witness || alerts.iter().any(|alert| alert.channel != Channel::Heartbeat) {
-            Findings::observe(facts, &mut self.memory)
-        } else {
-            Findings::default()
-        };
-        self.observation = Observation::default();
+        let mut findings = Findings::observe(facts, &mut self.memory);
+        self.observation = Observation { is_witness, ..Observation::default() };
         if is_witness {
             self.observation.alerts = witness::open_alerts(facts, &findings, ledger);
             self.observation.mounts = std::mem::take(&mut findings.mounts);

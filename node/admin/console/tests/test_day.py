@@ -301,7 +301,7 @@ class DownloadsTest(DayCase):
 
         provider.file = None
         press(page, "Check now News/<b>.mp3")
-        expect(row).to_contain_text(re.compile("The last check failed.*503.*Fresh"))
+        expect(row).to_contain_text(re.compile("The last check failed.*503.*Not updated"))
         self.assert_accessible(page)
         provider.file = self.generate("second.mp3", "sine=550:d=5")
         press(page, "Check now News/<b>.mp3")

@@ -185,6 +185,17 @@ class MessagesTest(test_day.DayCase):
     def test_single_server_is_not_warned_about_a_majority(self) -> None:
         expect(self.open("servers/checks").get_by_text("The station has one server")).to_be_visible()
 
+    def test_lost_source_needs_attention_until_it_is_dismissed(self) -> None:
+        encoder = self.cluster.send_tone("/lost.mp3", self.cluster.create_mount("/lost.mp3"))
+        support.eventually("the mount plays", lambda: self.api("mounts/lost.mp3")["playing"]["kind"] == "source")
+        page = self.open("")
+        self.cluster.stop(encoder)
+        dismiss = page.get_by_role("button", name="Dismiss: /lost.mp3")
+        expect(dismiss).to_be_visible(timeout=30_000)
+        page.reload()
+        dismiss.click()
+        expect(dismiss).to_have_count(0)
+
     def test_erasing_sessions_names_the_losses_first(self) -> None:
         page = self.open("settings/history")
         press(page, "Erase listener sessions")

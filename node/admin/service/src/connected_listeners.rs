@@ -41,6 +41,20 @@ impl AdminService {
         Ok(list(&context, &mount).await)
     }
 
+    /// Hides the notice of a lost source for everyone, until the mount loses one again.
+    ///
+    /// # Errors
+    /// The caller may not change the mount, or the cluster has no majority.
+    pub async fn dismiss_lost_source(&self, caller: &Requester, mount: &str) -> Result<(), Status> {
+        let (context, name) = self.for_existing_mount(caller, mount).await?;
+        let now_ms = context.clock.now_ms();
+        let dismissed = crate::mounts::change(&context.raft, caller, &name, |mount| {
+            mount.dismissed_ms = Some(now_ms);
+            Ok(())
+        });
+        dismissed.await.map(drop)
+    }
+
     /// Disconnects a listener. This needs no majority.
     ///
     /// # Errors

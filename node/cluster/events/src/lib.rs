@@ -47,6 +47,8 @@ pub struct Reporter {
     pub history: history::Observer,
     /// The record of delivered alerts and webhooks.
     pub ledger: SharedLedger,
+    /// The mounts that have lost their source, each with the time of the loss in milliseconds since 1970.
+    pub lost_sources: tokio::sync::watch::Sender<std::collections::BTreeMap<autoradio_machine::MountName, u64>>,
     node: String,
     metrics: Arc<Metrics>,
     access_log: OnceLock<AccessLog>,
@@ -61,8 +63,8 @@ impl Reporter {
     /// Creates the reporter for the node named `node`. Client addresses are hashed unless `plain_addresses` is set.
     #[must_use]
     pub fn new(node: String, metrics: Arc<Metrics>, plain_addresses: bool) -> Self {
-        let (events, history, ledger, access_log, key, listeners) = Default::default();
-        Self { events, history, ledger, node, metrics, access_log, plain_addresses, key, listeners }
+        let (events, history, ledger, lost_sources, access_log, key, listeners) = Default::default();
+        Self { events, history, ledger, lost_sources, node, metrics, access_log, plain_addresses, key, listeners }
     }
 
     /// Starts writing the access log to `path`.

@@ -2,7 +2,14 @@
 //!
 //! Time is counted in samples instead of wall time, so that a late decoder is not mistaken for silence.
 
+mod decoder;
+#[cfg(test)]
+mod real_audio_tests;
+mod watch;
+
 use std::time::Duration;
+
+pub use self::watch::SilenceWatch;
 
 /// Samples per channel in one analysis window of 100 ms.
 const WINDOW_SAMPLES: u32 = DeadAir::RATE_HZ / 10;

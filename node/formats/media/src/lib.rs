@@ -68,7 +68,7 @@ mod webm_splice;
 
 pub use autoradio_description::Container;
 pub use backlog::Backlog;
-pub use dead_air::DeadAir;
+pub use dead_air::{DeadAir, SilenceWatch};
 pub use detect::{Detection, Detector, UnplayableError};
 pub use encoding::Encoding;
 pub use error::LogError;

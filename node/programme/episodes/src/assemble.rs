@@ -44,6 +44,7 @@ pub(crate) enum BuildError {
 #[derive(Default)]
 struct Logged {
     plays: Vec<(Range<u64>, String)>,
+    silent_ms: u64,
     /// The periods in which the show's DJs were on air.
     dj_sessions: Vec<Range<u64>>,
 }
@@ -80,6 +81,10 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
         }
         logged => logged?,
     };
+    if recorded_ms.saturating_sub(logged.silent_ms) < PRESENT_MS_MIN {
+        tracing::info!(%mount, show = show.name, "the broadcast was silent, and gets no episode");
+        return Ok(());
+    }
     let had_dj = logged.dj_sessions.iter().map(|it| pending.overlap_ms(it)).sum::<u64>() >= PRESENT_MS_MIN;
     let own_audio = OwnAudio::new(&catalog, pending, logged.dj_sessions);
     let own = |it, source| permitted(it, source) && own_audio.includes(it, source);
@@ -127,16 +132,28 @@ async fn recorded(context: &Context, pending: &Pending, filter: SourceFilter<'_>
 }
 
 async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> {
-    let (Range { start, end }, mut plays) = (pending.aired_ms(), Vec::new());
-    let request =
-        PlaysRequest { mount: pending.mount.to_string(), from_ms: start.saturating_sub(SONG_MS_MAX), until_ms: end };
+    let (Range { start, end }, mut plays, mut silent_ms) = (pending.aired_ms(), Vec::new(), 0);
+    let request = PlaysRequest {
+        mount: pending.mount.to_string(),
+        from_ms: start.saturating_sub(SONG_MS_MAX),
+        until_ms: end,
+        all: true,
+    };
     let mut replies = context.history.plays(request).await?;
     while let Some(reply) = replies.try_next().await? {
-        plays.extend(reply.plays.into_iter().map(|it| (it.start_ms..it.start_ms + it.length_ms, it.text)));
+        for item in reply.plays {
+            let period = item.start_ms..item.start_ms + item.length_ms;
+            match item.kind.as_str() {
+                "silence" => silent_ms += pending.overlap_ms(&period),
+                // A node of the previous release lists only songs, and without their kind.
+                "song" | "" => plays.push((period, item.text)),
+                _ => {}
+            }
+        }
     }
     let sessions = context.history.source_sessions(&pending.mount, start, end).await?.sessions;
     let own = sessions.iter().filter(|session| pending.show.has_dj(&session.dj));
-    Ok(Logged { plays, dj_sessions: own.map(|session| session.start_ms..session.end_ms).collect() })
+    Ok(Logged { plays, silent_ms, dj_sessions: own.map(|session| session.start_ms..session.end_ms).collect() })
 }
 
 /// Joins the recordings of all parts in one file.

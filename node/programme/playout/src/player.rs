@@ -64,7 +64,7 @@ fn song_title(title: &Title, play_id: u64, playlist: Option<&PlaylistName>) -> T
 
 /// The title under which the song before an insert has played.
 fn song_before(programme: &Programme, insert: &Entry) -> Title {
-    let song = programme.entries.iter().rfind(|it| it.start < insert.start && !it.is_jingle);
+    let song = programme.entries.iter().rfind(|it| it.start < insert.start && it.has_own_title());
     match song.filter(|song| song.title == insert.title) {
         Some(song) => song_title(&song.title, song.id, song.playlist.as_ref()),
         None => insert.title.clone(),
@@ -200,7 +200,9 @@ impl Player {
             return Some(self.begin_song(song_title(title, entry.id, entry.playlist.as_ref())));
         }
         // An insert keeps the title of the song before it, but only if listeners have heard that song.
-        if last.is_none() && self.continues_log {
+        if entry.is_song_insert {
+            self.song = song_title(title, entry.id, entry.playlist.as_ref());
+        } else if last.is_none() && self.continues_log {
             self.song = song_before(programme, entry);
         }
         self.is_in_insert = true;

@@ -196,7 +196,7 @@ impl Playout {
             return Some(play(excerpt.length, &excerpt.playlist));
         }
         let now = progress.position * programme.format.frame_samples();
-        let with_title = programme.entries.iter().filter(|it| !it.is_jingle && it.title.text() == title.text());
+        let with_title = programme.entries.iter().filter(|it| it.has_own_title() && it.title.text() == title.text());
         let entry = with_title.min_by_key(|entry| entry.start.abs_diff(now))?;
         Some(TrackPlay { is_request: entry.origin == Origin::Request, ..play(entry.length, &entry.playlist) })
     }
@@ -216,7 +216,7 @@ impl Playout {
             for name in public {
                 let Report { edition: Some(edition), progress, .. } = self.best_report(name).await else { continue };
                 let now = progress.position * edition.programme.format.frame_samples();
-                let next = edition.programme.entries.iter().find(|entry| entry.start >= now && !entry.is_jingle);
+                let next = edition.programme.entries.iter().find(|entry| entry.start >= now && entry.has_own_title());
                 songs.extend(next.map(|entry| (name.clone(), entry.title.clone())));
             }
             self.0.next_songs.with(|known| *known = songs);

@@ -156,4 +156,6 @@ pub struct TimelineQuery {
     pub now_ms: i64,
     /// The timeline of a deleted mount ends with its last record.
     pub is_deleted: bool,
+    /// Whether the database has the records of every node, so that a time without any shows that all were down.
+    pub is_complete: bool,
 }

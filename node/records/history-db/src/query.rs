@@ -145,7 +145,42 @@ pub struct Audience {
     pub countries: Vec<(String, u64)>,
 }
 
-/// One play, merged across changes of origin.
+/// What an item of the as-run log is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ItemKind {
+    /// Audio with a title, from any source or fallback.
+    Song,
+    /// A jingle, a spot or a bulletin.
+    Insert,
+    /// A source's audio without a title.
+    Untitled,
+    /// A fallback's audio without a title.
+    Fallback,
+    /// Listeners received silence.
+    Silence,
+    /// Listeners received nothing.
+    OffAir,
+    /// The records are missing (invariant 15).
+    Unknown,
+}
+
+impl ItemKind {
+    /// The name in results.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Song => "song",
+            Self::Insert => "insert",
+            Self::Untitled => "untitled",
+            Self::Fallback => "fallback",
+            Self::Silence => "silence",
+            Self::OffAir => "off_air",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// One item of the as-run log, merged across changes of origin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayRow {
     /// The mount's path.
@@ -154,6 +189,12 @@ pub struct PlayRow {
     pub start_ms: i64,
     /// The end time, or the last heartbeat if `open` is set.
     pub end_ms: i64,
+    /// The time on air, without interruptions.
+    pub length_ms: i64,
+    /// What it is.
+    pub kind: ItemKind,
+    /// Why the mount lacked its usual audio. Empty for a song or an insert.
+    pub cause: String,
     /// Whether no end was recorded: the title is still on air, or its origin died.
     pub open: bool,
     /// The metadata.
@@ -178,6 +219,8 @@ pub struct SpotsQuery {
     pub playlist: Option<String>,
     /// Only the tracks with one of these ids or titles, whatever their case. Empty for all tracks.
     pub tracks: Vec<String>,
+    /// The playlists that have none of those tracks now.
+    pub other_playlists: Vec<String>,
 }
 
 /// What became of an airing.
@@ -278,6 +321,8 @@ pub struct ReportSummary {
     pub incomplete_plays: u64,
     /// Those plays by track, in order of first play, up to [`MAX_INCOMPLETE_ROWS`].
     pub incomplete: Vec<IncompletePlay>,
+    /// The time in which audio without a title was on air.
+    pub untitled_ms: u64,
     /// The performances in all countries. Only a SoundExchange report counts them.
     pub performances: u64,
     /// Those of the performances that a report for one country omits, because their country is unknown.

@@ -12,7 +12,10 @@ use crate::{
     day_log::{AirTime, DayLog, TimelineQuery},
     encoding,
     error::{Error, Result},
-    queries::{day_log, episodes, export, plays, reports, rollup, spots, stats},
+    queries::{
+        as_run::{self, Listing},
+        day_log, episodes, export, plays, reports, rollup, spots, stats,
+    },
     query::{
         By, Coverage, EpisodePlays, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, SpotRow, SpotsQuery,
         Stats,
@@ -131,7 +134,7 @@ impl Reader {
 
     /// Passes each play that touches the selection to `visit`, oldest first, with the audience of the whole play.
     pub fn plays(&self, selection: &Selection, mut visit: impl FnMut(PlayRow) -> io::Result<()>) -> Result<Coverage> {
-        self.snapshot(|db| plays::each_play(db, selection, plays::Listing::OnAir, |play| Ok(visit(play)?)))
+        self.snapshot(|db| as_run::each_item(db, selection, Listing::SONGS, |song| Ok(visit(song.row)?)))
     }
 
     /// Like [`Self::plays`], and also passes the name of the DJ who played the title. It is empty for other sources.
@@ -140,7 +143,23 @@ impl Reader {
         selection: &Selection,
         mut visit: impl FnMut(PlayRow, &str) -> io::Result<()>,
     ) -> Result<Coverage> {
-        self.snapshot(|db| plays::each_play_with_dj(db, selection, |play, dj| Ok(visit(play, dj)?)))
+        self.snapshot(|db| plays::each_with_dj(db, selection, Listing::SONGS, |play, dj| Ok(visit(play, dj)?)))
+    }
+
+    /// Like [`Self::plays_with_djs`], but for all items of the as-run log. `is_complete` is as in [`TimelineQuery`].
+    pub fn items(
+        &self,
+        selection: &Selection,
+        is_complete: bool,
+        mut visit: impl FnMut(PlayRow, &str) -> io::Result<()>,
+    ) -> Result<Coverage> {
+        let listing = Listing { kinds: |_| true, is_complete, ..Listing::SONGS };
+        self.snapshot(|db| plays::each_with_dj(db, selection, listing, |item, dj| Ok(visit(item, dj)?)))
+    }
+
+    /// The source sessions of one mount that listeners could hear, without the silence at their ends.
+    pub fn broadcasts(&self, selection: &Selection) -> Result<Vec<SourceRow>> {
+        self.snapshot(|db| plays::broadcasts(db, selection))
     }
 
     /// Passes the airings of a mount's inserts to `visit`, oldest first, also the missed ones. It leaves out those whose

@@ -151,7 +151,8 @@ pub struct Connection {
     /// The ISO 3166 country code. Empty if unknown.
     pub country: String,
     /// The way of listening, such as `http` or `hls`. A suffix as in `hls-90000` means that the
-    /// listener received the audio that was on air this many milliseconds earlier.
+    /// listener received the audio that was on air this many milliseconds earlier. One as in `http+5000` is the
+    /// length of the first burst.
     pub transport: String,
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the public interface, on real database files.
 
+mod as_run;
 mod audiences;
 mod copies;
 mod episodes;

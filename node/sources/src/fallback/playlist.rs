@@ -153,7 +153,12 @@ impl Playlist {
         if self.track.peek().ok()?.is_none() {
             (self.at, self.track) = self.upcoming().next()?;
         }
-        let label = self.track.label.take().map(|(name, title)| [FeedItem::File(name), FeedItem::Title(title)]);
+        // Each pass is a play of its own. A file that is resumed has no id, and so continues its play.
+        let identify =
+            |title: Title| if self.track.count == 0 { title.with_play_id(self.ctx.clock.now_ms()) } else { title };
+        let label =
+            self.track.label.clone().map(|(name, title)| [FeedItem::File(name), FeedItem::Title(identify(title))]);
+        self.track.label = None;
         let first = label.into_iter().flatten().chain(self.track.header.take().map(FeedItem::Cut));
         let (mut items, mut length) = (Vec::from_iter(first), Duration::ZERO);
         while length < least

@@ -126,7 +126,7 @@ pub(crate) fn check_play_log(
     for play in history["plays"].as_array().into_iter().flatten() {
         let (text, dj) = (play["text"].as_str().unwrap_or_default(), play["dj"].as_str());
         let from_ms = play["start_ms"].as_u64().unwrap_or(0).saturating_sub(START_WALL_MS);
-        plays.push((from_ms..from_ms + (play["length_s"].as_f64().unwrap_or(0.0) * 1e3) as u64, text));
+        plays.push((from_ms..play["end_ms"].as_u64().unwrap_or(0).saturating_sub(START_WALL_MS), text));
         let player =
             mount.sources.iter().find(|source| text.starts_with(source.letter) && source.slot_end_minute.is_some());
         if dj != player.map(source::user).as_deref() {

@@ -20,8 +20,9 @@ use crate::{Credentials, Host};
 const HEADER: [u8; 4] = [0xff, 0xfb, 0x94, 0x44];
 const FRAME_BYTES: usize = 384;
 const FRAME: Duration = Duration::from_millis(24);
-/// The byte offset of the tag and the number in a frame. They follow the MP3 side information, which marks the frame as
-/// silent.
+/// The start of the side information. It makes the tag the frame's audio data, which hums. Silence would be dead air.
+const HUM: [u8; 10] = [0, 0, 0, 0x08, 0, 0x5f, 0, 0, 0, 0x02];
+/// The byte offset of the tag and the number in a frame. They follow the side information.
 const TAG_AT: usize = 36;
 /// A reconnecting source gives up on a node that does not acknowledge its data for this long.
 const NETWORK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,7 +51,8 @@ fn source_head(Credentials { mount, username, password }: &Credentials) -> Strin
 }
 
 fn frame(tag: u8, number: u32) -> Vec<u8> {
-    let mut frame = [&HEADER[..], &[0; TAG_AT - HEADER.len()], &[tag], &number.to_be_bytes()].concat();
+    let mut frame =
+        [&HEADER[..], &HUM, &[0; TAG_AT - HEADER.len() - HUM.len()], &[tag], &number.to_be_bytes()].concat();
     frame.resize(FRAME_BYTES, 0x55);
     frame
 }

@@ -93,6 +93,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET sources", Viewer, 200, ""),
     ("GET mounts/{mount}/source", Viewer, 404, ""),
     ("DELETE mounts/{mount}/source", Operator, 409, ""),
+    ("DELETE mounts/{mount}/lost-source", Operator, 204, ""),
     ("POST mounts/{mount}/takeover", Operator, 200, r#"{"user": "source"}"#),
     ("GET mounts/{mount}/listeners", Operator, 200, ""),
     ("DELETE mounts/{mount}/listeners/{id}", Operator, 404, ""),

@@ -85,7 +85,8 @@ async fn silent_source_is_a_warning_of_its_mount_and_dead_air_on_every_node() {
         let warned = async || {
             let status = admin(context).await.status(StatusRequest {}).await.ok()?.into_inner();
             let has_dead_air = status.problems.first().is_some_and(|problem| problem.starts_with("Dead air on /live:"));
-            (has_dead_air && !status.mounts[0].warnings.is_empty()).then_some(status)
+            // Replication may not have begun yet, which is a third problem.
+            (has_dead_air && status.problems.len() == 2 && !status.mounts[0].warnings.is_empty()).then_some(status)
         };
         let status = eventually("the status shows dead air and a warning", warned).await;
         assert_eq!(status.health, "degraded");

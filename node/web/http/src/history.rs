@@ -1,11 +1,7 @@
-//! Supplies the history with the observations that no request produces: plays, inserts and their orders, source sessions
-//! and the listeners of the local Icecast. It also anonymizes all listeners.
+//! Anonymizes listeners for the history, and supplies it with those of the local Icecast.
 
 mod icecast_listeners;
 mod identity;
-mod inserts;
-mod on_air;
-mod orders;
 mod player_family;
 
 use autoradio_icecast::Icecast;
@@ -20,8 +16,6 @@ pub(crate) fn is_robot(user_agent: &str) -> bool {
 /// Starts the tasks, which run until the node stops.
 pub(crate) fn start(ctx: &Context, icecast: Option<Icecast>) {
     identity::start(ctx);
-    on_air::start(ctx);
-    orders::start(ctx);
     if let Some(icecast) = icecast {
         icecast_listeners::start(ctx, icecast);
     }

@@ -165,6 +165,9 @@ pub struct Playlist {
     /// Whether listeners may request its songs.
     #[serde(skip_serializing_if = "is_default")]
     pub requests: bool,
+    /// Overrides [`super::Track::is_song`] for its inserts.
+    #[serde(skip_serializing_if = "is_default")]
+    pub inserts_are_songs: Option<bool>,
 }
 
 impl Default for Playlist {
@@ -183,6 +186,7 @@ impl Default for Playlist {
             us_limits: false,
             insert: None,
             on_time: false,
+            inserts_are_songs: None,
             slots: Vec::new(),
             first_date: None,
             last_date: None,

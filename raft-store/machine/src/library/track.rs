@@ -142,6 +142,15 @@ impl Track {
         self.cues.apply(&self.levels)
     }
 
+    /// Whether it seems to be a song, and not a jingle, a spot or a bulletin. Those often name the station as their artist.
+    #[must_use]
+    pub fn is_song(&self) -> bool {
+        const SONG_MS_MIN: u64 = 60_000;
+        let is_bulletin = self.expires_ms.is_some() || self.follows_path;
+        !self.tags.artist.is_empty()
+            && (!self.tags.isrc.is_empty() || (self.length_ms() >= SONG_MS_MIN && !is_bulletin))
+    }
+
     /// The time from the track's start to its end, as they are cued.
     #[must_use]
     pub fn length_ms(&self) -> u64 {

@@ -305,8 +305,7 @@ impl Planner<'_> {
         for (applies, text) in [
             (
                 is_insert && !playlist.is_jingle,
-                "Its tracks play as inserts, which keep the song's title, are not in royalty reports, and \
-                do not play in shuffled playlists. If they are songs, use a clock instead.",
+                "Its tracks play as inserts, and do not play in shuffled playlists. If they are songs, use a clock instead.",
             ),
             (
                 !is_insert && playlist.is_jingle,

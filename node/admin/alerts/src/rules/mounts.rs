@@ -8,7 +8,7 @@ use autoradio_placement::{
     ClusterView,
     failover::{fallback::has_ready_source, music},
     label::node_label,
-    nodes::eligibility::is_alive,
+    nodes::eligibility::{alive_loads, is_alive},
     replication::log_holders::LogHolders,
     status::playing::{Kind, Playing, playing},
 };
@@ -25,6 +25,8 @@ use super::{
 pub(crate) const SILENT_SOURCE: &str = "the source is connected, but sends only silence";
 /// A mount that has played only in shows and slots for this long is expected to be off air between them.
 const SCHEDULED_AFTER_HOURS: u64 = 24;
+/// Encoders retry more often than this.
+const REJECTION_AGE_S_MAX: u64 = 60;
 /// Bounds the walk from a transcoded mount to its input. Longer chains cannot be configured.
 const CHAIN_MAX: usize = 16;
 
@@ -45,6 +47,16 @@ struct Aired {
     created: u64,
     scheduled_hour: u64,
     unscheduled_hour: u64,
+    /// Since when it has had no audio although some is due, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lost_ms: Option<u64>,
+}
+
+impl Memory {
+    /// The mounts that have lost their source, each with the time of the loss.
+    pub(crate) fn lost_sources(&self) -> BTreeMap<MountName, u64> {
+        self.aired.iter().filter_map(|(name, aired)| Some((name.clone(), aired.lost_ms?))).collect()
+    }
 }
 
 /// The kind of audio that a mount's listeners get.
@@ -117,7 +129,11 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
             observed.sound != Sound::Programme && !view.has_silent_source(name) && (is_input_off() || is_idle());
         let (dead_air, fallback) =
             if is_excused { (State::Unknown, State::Unknown) } else { observed.audio(view, memory) };
-        states.push((name.clone(), observed.state(view, matches!(dead_air, State::Holds(_)))));
+        let state = observed.state(view, matches!(dead_air, State::Holds(_)));
+        if let Some(aired) = memory.aired.get_mut(name) {
+            aired.lost_ms = (state.kind == NoteKind::Outage).then(|| aired.lost_ms.unwrap_or(facts.now_ms));
+        }
+        states.push((name.clone(), state));
         findings.set(Condition::DeadAir, name.as_str(), dead_air);
         findings.set(Condition::Fallback, name.as_str(), fallback);
         if let Some(cause) = music::lateness(view, name) {
@@ -128,6 +144,13 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
     }
     findings.mounts = states.into_iter().collect();
     inherit_outages(view, &mut findings.mounts);
+}
+
+/// Why a source for this mount was last rejected, if that has just happened.
+fn rejection<'a>(view: &'a ClusterView, name: &MountName) -> Option<&'a str> {
+    let all = alive_loads(view).flat_map(|(_, load)| &load.rejected_sources);
+    let own = all.filter(|it| it.target == name.as_str() && it.age_s <= REJECTION_AGE_S_MAX);
+    own.min_by_key(|it| it.age_s).map(|it| it.reason.as_str())
 }
 
 fn transcoded(view: &ClusterView) -> impl Iterator<Item = &MountName> {
@@ -192,11 +215,21 @@ impl Observed<'_> {
             Sound::Silence | Sound::Nothing if is_dead_air => NoteKind::Outage,
             Sound::Silence | Sound::Nothing => NoteKind::Idle,
         };
+        let is_music_late = self.playing.kind == Kind::Playout && music::lateness(view, self.name).is_some();
         let cause = match origin.filter(|origin| self.sound == Sound::Nothing && !is_alive(view, origin.node)) {
             Some(origin) => {
                 format!("the server {}, which had the source, is unreachable", node_label(view, origin.node))
             }
             None if kind == NoteKind::SilentSource || is_covered => SILENT_SOURCE.into(),
+            None if is_music_late && alive_loads(view).any(|(_, load)| load.disk_full) => {
+                "new music was late, because the disk was full".into()
+            }
+            None if is_music_late => "new music was late".into(),
+            None if (kind == NoteKind::Outage || self.sound == Sound::Fallback)
+                && let Some(reason) = rejection(view, self.name) =>
+            {
+                format!("a source was rejected: {reason}")
+            }
             None if self.sound == Sound::Programme && !self.playing.has_failing_relay() => String::new(),
             // The station's staff read this, and know neither word.
             None => self.playing.reason.replace("node", "server").replace("playout", "playlist"),
@@ -207,7 +240,7 @@ impl Observed<'_> {
             cause,
             detail: self.playing.detail.clone(),
             show: self.airtime.as_ref().map(|airtime| airtime.broadcast.show.name.clone()).unwrap_or_default(),
-            silent_for_ms: self.mount.silence_after_ms.filter(|_| is_silent).map(u64::from),
+            silent_for_ms: self.mount.silence_rule().filter(|_| is_silent).map(|rule| rule.after_ms.into()),
         }
     }
 

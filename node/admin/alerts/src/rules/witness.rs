@@ -52,6 +52,7 @@ pub(crate) struct OpenAlert {
 /// All that a witness notes at one moment. It is empty on other nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Observation {
+    pub(crate) is_witness: bool,
     pub(crate) mounts: BTreeMap<MountName, MountState>,
     pub(crate) alerts: Vec<OpenAlert>,
 }

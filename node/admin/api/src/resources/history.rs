@@ -122,6 +122,8 @@ struct PlaysQuery {
     /// The default is newest first.
     #[param(inline)]
     order: Option<PlayOrder>,
+    /// Also lists inserts, untitled audio, silence and the time off air.
+    all: Option<bool>,
 }
 
 /// A page of plays.
@@ -147,7 +149,7 @@ async fn list_plays(
     Query(paging): Query<Paging>,
 ) -> Result<Json<Plays>, Problem> {
     let (from_ms, until_ms) = range.resolve(api.now_ms());
-    let request = PlaysRequest { mount: mount.name(), from_ms, until_ms };
+    let request = PlaysRequest { mount: mount.name(), from_ms, until_ms, all: query.all.unwrap_or_default() };
     let mut replies = api.admin.plays(login.request(request)).await?.into_inner();
     let (mut plays, mut coverage) = (Vec::new(), HistoryCoverage::default());
     while let Some(reply) = replies.try_next().await? {

@@ -1,9 +1,10 @@
 //! The list of mounts, in rows that are small enough to show a thousand at once.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_proto::admin::{ListMountsRequest, MountInfo, admin_server::Admin};
+use autoradio_runtime::watched::WatchExt;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -36,6 +37,8 @@ struct MountRow {
     /// Whether a fallback plays, the relay fails, or the source sends no audio.
     impaired: bool,
     reason: String,
+    /// When it lost its source, until that is back or someone dismisses the notice.
+    lost_source_ms: Option<u64>,
     /// The node that the source is connected to.
     origin: String,
     codec: String,
@@ -48,10 +51,13 @@ struct MountRow {
 }
 
 impl MountRow {
-    fn new(info: MountInfo, catalog: &Catalog) -> Self {
+    fn new(info: MountInfo, catalog: &Catalog, lost: &BTreeMap<MountName, u64>) -> Self {
         let (settings, playing) = (info.settings.unwrap_or_default(), info.playing.unwrap_or_default());
-        let stored = MountName::parse(&info.name).ok().and_then(|name| catalog.mounts.get(&name));
+        let name = MountName::parse(&info.name).ok();
+        let stored = name.as_ref().and_then(|name| catalog.mounts.get(name));
+        let lost_ms = name.and_then(|name| lost.get(&name).copied());
         Self {
+            lost_source_ms: lost_ms.filter(|_| lost_ms > stored.and_then(|mount| mount.dismissed_ms)),
             name: info.name,
             stream_name: settings.title.unwrap_or_default(),
             title: info.title,
@@ -131,7 +137,8 @@ async fn list_mounts(
 ) -> Result<Json<Page<MountRow>>, Problem> {
     let mounts = api.admin.list_mounts(login.request(ListMountsRequest {})).await?.into_inner().mounts;
     let (catalog, matches) = (api.context.raft.catalog(), search.matcher());
-    let mut rows: Vec<_> = mounts.into_iter().map(|info| MountRow::new(info, &catalog)).collect();
+    let lost = api.context.http.reporter.lost_sources.value();
+    let mut rows: Vec<_> = mounts.into_iter().map(|info| MountRow::new(info, &catalog, &lost)).collect();
     rows.retain(|row| filter.accepts(row) && matches(&[&row.name, &row.stream_name, &row.title, &row.playing_name]));
     if matches!(filter.sort, Some(MountOrder::Listeners)) {
         rows.sort_by_key(|row| Reverse((row.listeners, is_playing(&row.playing))));

@@ -18,6 +18,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default()
         .routes(routes!(list_sources))
         .routes(routes!(get_source, kick_source))
+        .routes(routes!(dismiss_lost_source))
         .routes(routes!(take_over))
 }
 
@@ -86,6 +87,20 @@ async fn get_source(
 ) -> Result<Json<Source>, Problem> {
     let info = api.admin.get_mount(login.request(GetMountRequest { name: mount.name() })).await?.into_inner();
     Source::of(info).map(Json).ok_or_else(|| Problem::not_found(format!("{} has no source", mount.name())))
+}
+
+/// Dismiss the notice that a mount has lost its source
+#[utoipa::path(
+    delete, path = "/mounts/{mount}/lost-source", tag = "sources", params(MountPath),
+    responses((status = 204, description = "Dismissed"))
+)]
+async fn dismiss_lost_source(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+) -> Result<StatusCode, Problem> {
+    api.admin.dismiss_lost_source(&login.requester(), &mount.name()).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Disconnect the source of a mount

@@ -24,6 +24,7 @@ import { MOUNTS_REFRESH_MS, mountTable } from "./parts/mount-table.js";
 
 /** @type {string} */
 const MAIN_MOUNT_SETTING = "main-mount";
+const DOWNLOADS_REFRESH_MS = 10_000;
 const CHOICE_KEY = "autoradio-studio-mount";
 
 /**
@@ -74,12 +75,13 @@ function summaryText(rows) {
 /** @param {Page} page */
 export default async function render(page) {
   const { signal } = page;
-  const [firstRows, mainMount, setup] = await Promise.all([
+  const [firstRows, firstDownloads, mainMount, setup] = await Promise.all([
     api.all("mounts", { signal }),
+    api.all("downloads", { signal }),
     api.get(apiPath("settings", MAIN_MOUNT_SETTING), { signal }),
     awaitStatus(signal).then(() => (isOwner() ? checklist(page) : null)),
   ]);
-  let [rows, previousHealth] = [firstRows, clusterStatus()?.health];
+  let [rows, downloads, previousHealth] = [firstRows, firstDownloads, clusterStatus()?.health];
   if (!previousHealth) throw new Error(errorText(statusFailure()));
   // The checklist comes first until the station is on air.
   const isNew = rows.every(row => row.playing === "nothing");
@@ -89,14 +91,14 @@ export default async function render(page) {
     page.setQuery({ mount: name });
     drawMounts();
   });
-  const [summary, mounts, problems, servers] = [h("span"), mountTable(10), problemCard(), serverViews()];
+  const [summary, mounts, problems, servers] = [h("span"), mountTable(10), problemCard(refresh), serverViews()];
   const allMounts = card("Mounts", mounts.element);
 
   function drawStatus() {
     const status = clusterStatus();
     if (!status) return;
     setup?.update(status, rows);
-    problems.update(status, rows);
+    problems.update(status, rows, downloads);
     servers.update(status);
     // Screen readers hear only changes of health, not the figures. The banner reports when changes must wait.
     if (status.health !== previousHealth && status.quorum)
@@ -114,11 +116,15 @@ export default async function render(page) {
     drawStatus();
     return holder.show(chosen);
   }
-  await drawMounts();
-  onStatus(signal, drawStatus);
-  page.every(MOUNTS_REFRESH_MS, async () => {
+  async function refresh() {
     rows = await api.all("mounts", { signal });
     await drawMounts();
+  }
+  await drawMounts();
+  onStatus(signal, drawStatus);
+  page.every(MOUNTS_REFRESH_MS, refresh);
+  page.every(DOWNLOADS_REFRESH_MS, async () => {
+    downloads = await api.all("downloads", { signal });
   });
   fill(
     page.root,

@@ -28,6 +28,15 @@ pub(crate) fn warnings(library: &Library, playlist: &Playlist, clock: &Clock) ->
     if playlist.is_insert() && !has_selection && playlist.folders.iter().any(String::is_empty) {
         warnings.push("it has the whole library, so any song can play as its insert; give it a folder".into());
     }
+    let is_doubtful = |(_, track): &(_, &Track)| !track.tags.artist.is_empty() && !track.is_song();
+    if playlist.is_insert()
+        && playlist.inserts_are_songs.is_none()
+        && library.members(playlist, clock.now_ms).iter().any(is_doubtful)
+    {
+        warnings.push(
+            "its short tracks play as jingles, without their titles; if they are songs, set inserts-are-songs".into(),
+        );
+    }
     let mut seen = BTreeSet::new();
     for (name, step) in library.steps(playlist).filter(|(name, _)| seen.insert(*name)) {
         if !library.has_members(step, clock.now_ms) {

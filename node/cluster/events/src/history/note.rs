@@ -24,6 +24,8 @@ pub enum NoteKind {
     Outage,
     /// The mount had no audio, and none was due.
     Idle,
+    /// The mount was deleted at this moment.
+    Deleted,
     /// An alert's message had been delivered, and its condition lasted.
     Alert,
     /// An alert's message was due, but could not be delivered.
@@ -39,6 +41,7 @@ impl NoteKind {
             Self::SilentSource => "silent-source",
             Self::Outage => "outage",
             Self::Idle => "idle",
+            Self::Deleted => "deleted",
             Self::Alert => "alert",
             Self::UndeliveredAlert => "undelivered-alert",
         }

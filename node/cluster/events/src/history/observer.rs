@@ -36,6 +36,8 @@ pub trait Identify: Send + Sync {
     fn identity(&self, client: &Client, start_ms: u64) -> Option<Identity>;
     /// The mount's current byte rate, or 0 if it is unknown.
     fn bytes_per_s(&self, mount: &MountName) -> u32;
+    /// The length of the earlier audio that a new listener of the mount receives.
+    fn burst_ms(&self, mount: &MountName) -> u16;
 }
 
 /// Collects a node's observations in a bounded queue. No method does IO or waits for a task that does. Cheap to clone.
@@ -224,7 +226,7 @@ fn anonymize(
             let (identity, bytes_per_s) = (identify?.identity(&client, start_ms)?, identify?.bytes_per_s(&mount));
             let length_ms = end_ms.map_or(0, |end_ms| end_ms - start_ms);
             let bytes = if is_split_off { u64::from(bytes_per_s) * length_ms / 1_000 } else { bytes };
-            Subject::Listening(Listening { identity, way, bytes, bytes_per_s })
+            Subject::Listening(Listening { identity, way, bytes, bytes_per_s, burst_ms: identify?.burst_ms(&mount) })
         }
         Details::Episode(request) => {
             Subject::Episode { listener: identify?.identity(&request.0, start_ms)?.listener, episode: request.1 }

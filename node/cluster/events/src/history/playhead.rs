@@ -48,9 +48,9 @@ mod tests {
         for (aired_ms, now_ms) in [(106_000, 500_100), (112_000, 500_200), (118_000, 506_000)] {
             assert!(!playhead.advance(aired_ms, now_ms));
         }
-        assert_eq!(playhead.way().as_str(), "hls-400000");
+        assert_eq!(playhead.way(), Way::DelayedHls { delay_ms: 400_000 });
         assert!(playhead.advance(80_000, 510_000));
-        assert_eq!(playhead.way().as_str(), "hls-430000");
+        assert_eq!(playhead.way(), Way::DelayedHls { delay_ms: 430_000 });
     }
 
     #[test]

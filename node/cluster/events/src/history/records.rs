@@ -1,6 +1,6 @@
 //! The records that a node produces for the history. All times are milliseconds since 1970.
 
-use std::{borrow::Cow, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use autoradio_machine::MountName;
 use autoradio_text::InsertPlay;
@@ -93,6 +93,8 @@ pub struct Listening {
     pub bytes: u64,
     /// The mount's byte rate, from which the bytes of a part without an end are estimated.
     pub bytes_per_s: u32,
+    /// The length of the earlier audio that a stream begins with.
+    pub burst_ms: u16,
 }
 
 /// Everything that the history knows about a listener.
@@ -136,16 +138,16 @@ pub enum Way {
     Icecast,
 }
 
-impl Way {
-    /// The text that is stored. Queries show it without the delay.
+impl Listening {
+    /// The way as it is stored. Queries show it without the delay and the burst.
     #[must_use]
-    pub fn as_str(self) -> Cow<'static, str> {
-        match self {
-            Self::Http => "http".into(),
-            Self::Hls => "hls".into(),
-            Self::DelayedHls { delay_ms } => format!("hls-{delay_ms}").into(),
-            Self::WebPlayer => "player".into(),
-            Self::Icecast => "icecast".into(),
+    pub fn transport(&self) -> String {
+        match self.way {
+            Way::Http => format!("http+{}", self.burst_ms),
+            Way::Hls => "hls".into(),
+            Way::DelayedHls { delay_ms } => format!("hls-{delay_ms}"),
+            Way::WebPlayer => format!("player+{}", self.burst_ms),
+            Way::Icecast => format!("icecast+{}", self.burst_ms),
         }
     }
 }

@@ -20,6 +20,10 @@ impl Identify for Anonymous {
     fn bytes_per_s(&self, _: &MountName) -> u32 {
         16_000
     }
+
+    fn burst_ms(&self, _: &MountName) -> u16 {
+        5_000
+    }
 }
 
 fn started() -> Observer {

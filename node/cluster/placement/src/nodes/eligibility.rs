@@ -112,7 +112,7 @@ pub(crate) fn alive_report(view: &ClusterView, node: NodeId) -> Option<&LoadRepo
 }
 
 /// The load of each node that is alive, in id order.
-pub(crate) fn alive_loads(view: &ClusterView) -> impl Iterator<Item = (NodeId, &Load)> {
+pub fn alive_loads(view: &ClusterView) -> impl Iterator<Item = (NodeId, &Load)> {
     let alive = view.loads.iter().filter(|(_, report)| report.is_within(LIVENESS_TIMEOUT_MS, view.me));
     alive.map(|(node, report)| (*node, &*report.load))
 }

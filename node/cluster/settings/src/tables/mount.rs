@@ -171,8 +171,10 @@ settings_table! {
             "Silence after",
             Duration(Mount::SILENCE_AFTER_MS),
             "Report a source whose audio is silent or frozen for this long, and play the fallback until the source \
-             recovers. Needs ffmpeg",
-        ),
+             recovers. Write off to allow silence",
+        )
+        .default("30s, and only playlists take over")
+        .parser(|text| super::playlist::parse_ms(text, Mount::SILENCE_AFTER_MS)),
         hls_aac: Setting::new(
             "hls-aac",
             "AAC for HLS",
@@ -342,7 +344,7 @@ settings_table! {
             "Produce the audio by transcoding another mount",
         ),
     }
-    other { username, password_hash, takeover, djs, shows, kicked_epoch, logins_from }
+    other { username, password_hash, takeover, djs, shows, kicked_epoch, logins_from, dismissed_ms }
 }
 
 impl Resource for Mount {

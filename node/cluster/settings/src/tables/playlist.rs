@@ -104,6 +104,13 @@ settings_table! {
             Switch,
             "Fade the track out for a timed insert, instead of waiting for its end",
         ),
+        inserts_are_songs: Setting::new(
+            "inserts-are-songs",
+            "Inserts are music",
+            OptionalBool,
+            "Whether listeners see the titles of its inserts, and royalty reports list them",
+        )
+        .default("true for a track with an artist, and an ISRC or a minute's length"),
         requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners request its tracks"),
     }
     combined {
@@ -292,7 +299,7 @@ fn parse_minute(text: &str) -> Result<u32, InvalidValue> {
     Ok(minute.filter(|minute| *minute < 60).ok_or("give a minute from 0 to 59")?)
 }
 
-fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<Value, InvalidValue> {
+pub(super) fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<Value, InvalidValue> {
     let max_ms = *valid_ms.end();
     let ms =
         if text.eq_ignore_ascii_case("off") { 0 } else { Duration(valid_ms).parse_duration(text).map_err(reason)? };

@@ -89,7 +89,10 @@ pub(crate) struct Entry {
     pub due_ms: Option<u64>,
     /// Whether the entry is an insert of any kind.
     pub is_jingle: bool,
-    /// The title that listeners see. An insert has the title of the entry before it.
+    /// Whether it is an insert that listeners and reports treat as a song.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_song_insert: bool,
+    /// The title that listeners see. Any other insert has the title of the entry before it.
     pub title: Title,
     /// An insert's own title.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -155,6 +158,10 @@ impl Entry {
     /// The first sample that can depend on the next entry.
     pub(super) fn ending(&self) -> u64 {
         self.end() - if self.is_cut || self.placement.full_length.is_some() { self.fade_out } else { self.overlap_max }
+    }
+
+    pub(crate) fn has_own_title(&self) -> bool {
+        !self.is_jingle || self.is_song_insert
     }
 
     /// The title at a sample of the timeline, and a number that differs for each title of each entry.

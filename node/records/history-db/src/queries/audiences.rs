@@ -1,6 +1,6 @@
 //! Reads the connections that received a window of plays.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use rusqlite::Connection;
 
@@ -13,7 +13,6 @@ use crate::{
         calendar::MINUTE_MS,
         names::Names,
         sessions::{LOOKBACK_MS, MAX_DELAY_MS, MAX_UNRECORDED_MS, Merger, Span},
-        timeline::Entry,
     },
     tables::{
         days::Unrecorded,
@@ -23,6 +22,12 @@ use crate::{
 
 /// The scan of all connections ends this long after the last play. That finds the HLS players that follow the live stream.
 const SHORT_DELAY_MS: i64 = MINUTE_MS;
+
+/// The times at which an item was on air, in order.
+pub(super) struct Heard<'a> {
+    pub mount: &'a str,
+    pub periods: &'a [Range<i64>],
+}
 
 /// Counts the audiences of consecutive windows of one query.
 #[derive(Default)]
@@ -37,18 +42,20 @@ pub(super) struct AudienceReader {
 impl AudienceReader {
     /// Returns the audiences that the plays had within `range`, with the indexes of their plays. Plays that start at
     /// an `unrecorded` time have none.
-    pub(super) fn count<'a, T>(
+    pub(super) fn count<'a>(
         &'a mut self,
         db: &Connection,
         range: &Selection,
         unrecorded: &Unrecorded,
-        plays: &[Entry<T>],
-    ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a, T>> {
+        plays: &[Heard<'_>],
+    ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a>> {
         let (mut audiences, mut from_ms, mut last_end_ms) = (Audiences::default(), i64::MAX, i64::MIN);
         for (index, play) in plays.iter().enumerate() {
-            let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));
+            let Some((first, last)) = play.periods.first().zip(play.periods.last()) else { continue };
+            let (start_ms, end_ms) = (first.start.max(range.from_ms), last.end.min(range.until_ms));
             if unrecorded.end_within(start_ms, start_ms + 1).is_none() {
-                audiences.add_play(index, self.names.intern(&play.mount), start_ms, end_ms);
+                let gaps = play.periods.array_windows().map(|[before, after]| before.end..after.start);
+                audiences.add_play(index, self.names.intern(play.mount), start_ms..end_ms, gaps.collect());
                 (from_ms, last_end_ms) = (from_ms.min(start_ms - LOOKBACK_MS), last_end_ms.max(end_ms));
             }
         }

@@ -5,7 +5,10 @@ use std::ops::{ControlFlow, Range};
 use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
-use super::plays::{MARGIN_MS, check_sessions};
+use super::{
+    as_run::{self, Listing},
+    plays::{MARGIN_MS, check_sessions},
+};
 use crate::{
     day_log::{AirTime, DayLog, MAX_TIMELINE_DAYS, MAX_TIMELINE_ENTRIES, Stretch, TimelineQuery, notes_log},
     error::{Error, Result},
@@ -15,7 +18,7 @@ use crate::{
         blocks::{self, Song},
         calendar::{DAY_MS, date_at, month_range},
         stretches::{self, Part, START_UP_MS},
-        timeline::{Entry, Play, Timeline},
+        timeline::Entry,
     },
     tables::scan,
 };
@@ -55,28 +58,28 @@ fn lifetime(db: &Connection, query: &TimelineQuery) -> Result<Range<i64>> {
 }
 
 /// Reads a day beyond the range, so that the result does not depend on where a range ends. Also returns the notes.
-fn read_stretches(
+pub(super) fn read_stretches(
     db: &Connection,
     mount: &str,
-    range: &Range<i64>,
-    lifetime: &Range<i64>,
+    (range, lifetime): (&Range<i64>, &Range<i64>),
+    is_complete: bool,
 ) -> Result<(Vec<Stretch>, Vec<Part>)> {
     let scanned = (range.start - MARGIN_MS).max(lifetime.start)..(range.end + MARGIN_MS).min(lifetime.end);
     let (sources, notes) = (read_parts(db, mount, &scanned)?, read_parts(db, &notes_log(mount), &scanned)?);
-    let mut all = stretches::stretches(&scanned, &sources, &notes);
+    let mut all = stretches::stretches(&scanned, &sources, &notes, &as_run::stops_ms(db, is_complete)?);
     if let Some(first) = all.first_mut() {
         first.began_earlier = scanned.start > lifetime.start;
     }
     Ok((all, notes))
 }
 
-fn read_songs(db: &Connection, mount: &str, range: &Range<i64>) -> Result<Vec<Song>> {
-    let mut songs = Timeline::<Play>::new();
-    scan::parts(db, &selection(mount, range), |part| {
-        songs.push(part);
-        check_sessions(songs.count())
+pub(super) fn read_songs(db: &Connection, mount: &str, range: &Range<i64>) -> Result<Vec<Song>> {
+    let mut songs = Vec::new();
+    as_run::each_item(db, &selection(mount, range), Listing { with_audience: false, ..Listing::SONGS }, |song| {
+        songs.push((song.row.start_ms..song.row.end_ms, song.row.playlist));
+        check_sessions(songs.len()).map(drop)
     })?;
-    Ok(songs.finish().into_iter().map(|song| (song.start_ms..song.end_ms, song.subject.playlist)).collect())
+    Ok(songs)
 }
 
 /// Cuts a stretch to a range. An outage keeps its whole length.
@@ -97,7 +100,7 @@ pub(crate) fn timeline(db: &Connection, query: &TimelineQuery) -> Result<DayLog>
     }
     let lifetime = lifetime(db, query)?;
     let Some(range) = overlap(&query.range, &lifetime) else { return Ok(DayLog::default()) };
-    let (mut all, notes) = read_stretches(db, &query.mount, &range, &lifetime)?;
+    let (mut all, notes) = read_stretches(db, &query.mount, (&range, &lifetime), query.is_complete)?;
     if let Some(last) = all.last_mut() {
         last.continues = !query.is_deleted || last.period.end < lifetime.end;
     }
@@ -125,7 +128,7 @@ pub(crate) fn months(db: &Connection, query: &TimelineQuery, zone: &TimeZone) ->
             date = date.tomorrow()?;
         }
         let month = rest.start..month_range(date.year(), date.month(), zone)?.1.min(rest.end);
-        let (all, _) = read_stretches(db, &query.mount, &month, &lifetime)?;
+        let (all, _) = read_stretches(db, &query.mount, (&month, &lifetime), query.is_complete)?;
         rest.start = month.end;
         months.push((date.strftime("%Y-%m").to_string(), stretches::air_time(month, &all)));
     }

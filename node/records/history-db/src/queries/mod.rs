@@ -1,5 +1,6 @@
 //! Queries that combine the tables with the merge rules. Each expects to run inside one transaction.
 
+pub(crate) mod as_run;
 mod audiences;
 pub(crate) mod day_log;
 pub(crate) mod episodes;

@@ -10,14 +10,13 @@ use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
 use super::{
-    listening,
-    plays::{self, Listing},
-    stats,
+    as_run::{self, Listing},
+    listening, plays, stats,
 };
 use crate::{
     error::{Error, Result},
     query::{
-        Audience, IncompletePlay, MAX_INCOMPLETE_ROWS, MAX_REPORT_TRACKS, PlayRow, ReportKind, ReportRequest,
+        Audience, IncompletePlay, ItemKind, MAX_INCOMPLETE_ROWS, MAX_REPORT_TRACKS, PlayRow, ReportKind, ReportRequest,
         ReportSummary, Selection,
     },
     record::Track,
@@ -40,8 +39,19 @@ const SOUNDEXCHANGE_HEADER: [&str; 8] = [
 ];
 /// The further columns of the form with aggregate tuning hours.
 const TUNING_HOURS_HEADER: [&str; 3] = ["AGGREGATE_TUNING_HOURS", "CHANNEL_OR_PROGRAM_NAME", "PLAY_FREQUENCY"];
-const PPL_HEADER: [&str; 6] =
-    ["mount", "country", "listener_hours", "percent_of_listener_hours", "average_tracks_per_hour", "performances"];
+const PPL_HEADER: [&str; 7] = [
+    "mount",
+    "country",
+    "listener_hours",
+    "percent_of_listener_hours",
+    "average_tracks_per_hour",
+    "performances",
+    "untitled_hours",
+];
+/// The title under which a report lists audio that had none.
+const UNTITLED: &str = "(untitled audio)";
+/// A source that has just connected may need this long to send its title.
+const FIRST_TITLE_MS: i64 = 3_000;
 const PLAYS_HEADER: [&str; 12] = [
     "mount",
     "start",
@@ -69,6 +79,15 @@ impl Usage {
     fn performances(&self) -> String {
         self.performances.map_or_else(String::new, |count| count.to_string())
     }
+}
+
+/// A mount's time on air.
+#[derive(Clone, Copy, Default)]
+struct Aired {
+    plays: u64,
+    /// The time of songs, inserts and silence.
+    known_ms: u64,
+    untitled_ms: u64,
 }
 
 struct Report<'a> {
@@ -155,14 +174,28 @@ impl Report<'_> {
         })
     }
 
-    /// Passes each play to `visit`, and lists those that lack required fields.
+    /// Passes each song and each untitled item to `visit`, and lists the songs that lack required fields.
     fn each_play(&self, mut visit: impl FnMut(&PlayRow) -> Result<()>) -> Result<ReportSummary> {
+        let kinds = |kind| matches!(kind, ItemKind::Song | ItemKind::Untitled | ItemKind::Fallback);
+        self.each_item(Listing { kinds, with_earlier: false, ..Listing::SONGS }, &mut visit)
+    }
+
+    fn each_item(&self, listing: Listing, mut visit: impl FnMut(&PlayRow) -> Result<()>) -> Result<ReportSummary> {
         let mut summary = ReportSummary::default();
         let mut listed: BTreeMap<(String, Track), usize> = BTreeMap::new();
-        let listing =
-            if self.request.kind == ReportKind::Ppl { Listing::StartedWithoutAudience } else { Listing::Started };
-        let coverage = plays::each_play(self.db, &self.request.selection, listing, |play| {
+        let coverage = as_run::each_item(self.db, &self.request.selection, listing, |item| {
+            let mut play = item.row;
+            if matches!(play.kind, ItemKind::Untitled | ItemKind::Fallback) {
+                if play.length_ms <= FIRST_TITLE_MS {
+                    return Ok(());
+                }
+                play.track.title = UNTITLED.to_owned();
+                summary.untitled_ms += play.length_ms.unsigned_abs();
+            }
             visit(&play)?;
+            if play.kind != ItemKind::Song {
+                return Ok(());
+            }
             summary.plays += 1;
             let missing = missing_fields(&play.track, self.request.kind);
             if missing.is_empty() {
@@ -261,12 +294,14 @@ impl Report<'_> {
 
     fn ppl(&self, output: &mut dyn Write) -> Result<ReportSummary> {
         let selection = &self.request.selection;
-        // The number of plays and their time on air, by mount.
-        let mut aired: BTreeMap<String, (u64, u64)> = BTreeMap::new();
-        let summary = self.each_play(|play| {
-            let (plays, length_ms) = aired.entry(play.mount.clone()).or_default();
-            *plays += 1;
-            *length_ms += play.end_ms.abs_diff(play.start_ms);
+        let mut aired: BTreeMap<String, Aired> = BTreeMap::new();
+        let kinds = |kind| !matches!(kind, ItemKind::OffAir | ItemKind::Unknown);
+        let listing = Listing { kinds, with_earlier: false, with_audience: false, is_complete: false };
+        let summary = self.each_item(listing, |item| {
+            let own = aired.entry(item.mount.clone()).or_default();
+            own.plays += u64::from(item.kind == ItemKind::Song);
+            let is_untitled = matches!(item.kind, ItemKind::Untitled | ItemKind::Fallback);
+            *if is_untitled { &mut own.untitled_ms } else { &mut own.known_ms } += item.length_ms.unsigned_abs();
             Ok(())
         })?;
         let mounts = listening::by_mount(self.db, selection, self.zone)?;
@@ -274,8 +309,8 @@ impl Report<'_> {
         csv.write_record(PPL_HEADER)?;
         let mut all: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
         for (mount, countries) in &mounts {
-            let (plays, length_ms) = aired.get(mount).copied().unwrap_or_default();
-            let tracks_per_hour = if length_ms == 0 { 0.0 } else { plays as f64 / hours(length_ms) };
+            let Aired { plays, known_ms, untitled_ms } = aired.get(mount).copied().unwrap_or_default();
+            let tracks_per_hour = if known_ms == 0 { 0.0 } else { plays as f64 / hours(known_ms) };
             let mut own = BTreeMap::new();
             for (country, listened_ms) in countries {
                 let figures = (hours(*listened_ms), hours(*listened_ms) * tracks_per_hour);
@@ -283,9 +318,9 @@ impl Report<'_> {
                 let sum = all.entry(country).or_default();
                 *sum = (sum.0 + figures.0, sum.1 + figures.1);
             }
-            write_ppl_rows(&mut csv, mount, &own)?;
+            write_ppl_rows(&mut csv, mount, &own, untitled_ms)?;
         }
-        write_ppl_rows(&mut csv, "all", &all)?;
+        write_ppl_rows(&mut csv, "all", &all, summary.untitled_ms)?;
         csv.flush()?;
         Ok(summary)
     }
@@ -305,11 +340,12 @@ impl Report<'_> {
             record.clear();
             record.push_field(spreadsheet_text(&play.mount).as_bytes());
             record.push_field(calendar::local_time(play.start_ms, self.zone)?.as_bytes());
-            record.push_field(format!("{:.1}", (play.end_ms - play.start_ms) as f64 / 1000.0).as_bytes());
+            record.push_field(format!("{:.1}", play.length_ms as f64 / 1000.0).as_bytes());
             for text in [&track.artist, &track.title, &track.album, &track.label, &track.isrc] {
                 record.push_field(spreadsheet_text(text).as_bytes());
             }
-            record.push_field(missing_fields(track, ReportKind::Plays).join(" and ").as_bytes());
+            let known = if play.kind == ItemKind::Song { track } else { &Track::default() };
+            record.push_field(missing_fields(known, ReportKind::Plays).join(" and ").as_bytes());
             match &play.audience {
                 Some(audience) => push_audience(&mut record, audience, &countries),
                 None => record.extend(std::iter::repeat_n("", 3 + countries.len())),
@@ -342,7 +378,9 @@ fn write_ppl_rows(
     csv: &mut csv::Writer<&mut dyn Write>,
     mount: &str,
     countries: &BTreeMap<&str, (f64, f64)>,
+    untitled_ms: u64,
 ) -> Result<()> {
+    let untitled = format!("{:.4}", hours(untitled_ms));
     let total = countries.values().fold((0.0, 0.0), |sum, own| (sum.0 + own.0, sum.1 + own.1));
     let ratio = |part: f64, whole: f64| if whole > 0.0 { part / whole } else { 0.0 };
     for (country, (hours, performances)) in [(&"all", &total)].into_iter().chain(countries) {
@@ -353,6 +391,7 @@ fn write_ppl_rows(
             format!("{:.2}", 100.0 * ratio(*hours, total.0)),
             format!("{:.2}", ratio(*performances, *hours)),
             format!("{performances:.0}"),
+            untitled.clone(),
         ])?;
     }
     Ok(())

@@ -1,14 +1,15 @@
 //! The airings of a mount's inserts with their audience, and the orders that have no airing.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::{ControlFlow, Range},
 };
 
 use rusqlite::Connection;
 
 use super::{
-    audiences::AudienceReader,
+    audiences::{AudienceReader, Heard},
+    day_log::{read_songs, read_stretches},
     plays::{check_sessions, widened},
 };
 use crate::{
@@ -16,10 +17,9 @@ use crate::{
     query::{Selection, SpotRow, SpotState, SpotsQuery},
     record::{Insert, Order, Source},
     rules::{
-        airings::Airing,
         calendar::DAY_MS,
         spots::{Circumstances, InsertAiring, InsertAirings, Orders},
-        timeline::{Entry, Play, Timeline},
+        timeline::Entry,
     },
     tables::{days::Unrecorded, records::Kind, scan},
 };
@@ -60,11 +60,14 @@ pub(crate) fn each_spot(
 /// Playout starts up to 0.5 s early, and writes its audio a little ahead of time.
 const EARLY_MS_MAX: i64 = 1_500;
 
+fn is_in_playlist(query: &SpotsQuery, insert: &Insert) -> bool {
+    query.playlist.as_ref().is_none_or(|name| [&insert.playlist, &insert.clock].contains(&name))
+}
+
 fn is_selected(query: &SpotsQuery, insert: &Insert) -> bool {
     let is_track =
         |name: &String| [&insert.track, &insert.title].iter().any(|it| it.to_lowercase() == name.to_lowercase());
-    query.playlist.as_ref().is_none_or(|name| [&insert.playlist, &insert.clock].contains(&name))
-        && (query.tracks.is_empty() || query.tracks.iter().any(is_track))
+    is_in_playlist(query, insert) && (query.tracks.is_empty() || query.tracks.iter().any(is_track))
 }
 
 /// The time that decides an airing's range. Midnight's spot belongs to the new day, even if it began early.
@@ -94,12 +97,16 @@ fn read_window(db: &Connection, query: &SpotsQuery, mount: &str, window: &Select
         return Ok((Vec::new(), Copies::new()));
     }
     let (circumstances, copies) = read_circumstances(db, query, mount, &scanned)?;
+    // A missed airing has no track, so it is listed unless its playlist cannot have had the selected one.
+    let selected = airings.all.iter().map(|airing| &airing.insert).filter(|insert| is_selected(query, insert));
+    let aired_from = BTreeSet::from_iter(selected.map(|insert| &insert.playlist));
     let mut rows = Vec::new();
     for (order, next_due_ms) in orders.unfulfilled(&airings.all) {
         let (playlist, clock) = (order.playlist.clone(), order.clock.clone());
         let insert = Insert { playlist, clock, due_ms: Some(order.due_ms), ..Insert::default() };
         if period.contains(&order.due_ms)
-            && is_selected(query, &insert)
+            && is_in_playlist(query, &insert)
+            && (!query.other_playlists.contains(&order.playlist) || aired_from.contains(&order.playlist))
             && let Some(reason) = circumstances.why_missed(order, next_due_ms)
         {
             let state = SpotState::Missed(reason);
@@ -138,13 +145,10 @@ fn read_circumstances(
         }
         check_sessions(count)
     })?;
-    let mut songs = Timeline::<Play>::new();
-    scan::parts(db, scanned, |part| {
-        songs.push(part);
-        Ok(ControlFlow::Continue(()))
-    })?;
-    let songs_ms = songs.finish().into_iter().map(|song| song.start_ms).collect();
-    Ok((Circumstances { sessions, songs_ms, now_ms: query.now_ms, is_complete: query.is_complete }, copies))
+    let range = scanned.from_ms.max(0)..scanned.until_ms.min(query.now_ms).max(scanned.from_ms.max(0));
+    let songs_ms = read_songs(db, mount, &range)?.into_iter().map(|(song, _)| song.start).collect();
+    let (stretches, _) = read_stretches(db, mount, (&range, &range), query.is_complete)?;
+    Ok((Circumstances { sessions, songs_ms, stretches, now_ms: query.now_ms, is_complete: query.is_complete }, copies))
 }
 
 /// Adds the listeners of the window's mount to the rows that it carried.
@@ -156,16 +160,9 @@ fn add_listeners(
     is_carried: impl Fn(&SpotRow) -> bool,
 ) -> Result<()> {
     let mut aired: Vec<_> = rows.iter_mut().filter(|row| row.length_ms > 0 && is_carried(row)).collect();
-    let as_play = |row: &SpotRow| Entry {
-        mount: window.mount.clone().unwrap_or_default(),
-        start_ms: row.start_ms,
-        end_ms: row.start_ms + row.length_ms,
-        open: false,
-        subject: (),
-        first_part: (0, 0),
-        airing: Airing::default(),
-    };
-    let plays: Vec<_> = aired.iter().map(|row| as_play(row)).collect();
+    let periods = Vec::from_iter(aired.iter().map(|row| row.start_ms..row.start_ms + row.length_ms));
+    let mount = window.mount.as_deref().unwrap_or_default();
+    let plays = Vec::from_iter(periods.chunks(1).map(|periods| Heard { mount, periods }));
     let mut reader = AudienceReader::default();
     for (index, audience) in reader.count(db, &widened(window), unrecorded, &plays)? {
         *aired[index].listeners.get_or_insert(0) += audience.listeners;

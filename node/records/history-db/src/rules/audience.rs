@@ -15,11 +15,20 @@ struct Slot {
     index: usize,
     start_ms: i64,
     end_ms: i64,
-    /// The latest end of this play and all earlier ones. Plays overlap if a partitioned cluster had two origins.
+    interruptions: Option<Box<Interruptions>>,
+    /// The latest end of this play and all earlier ones. A play may lie within another's interruption.
     reach_ms: i64,
     audience: Audience,
     /// The listeners in each country's column. Columns beyond the end have none.
     countries: Vec<u32>,
+}
+
+/// A listener who was there only during a gap has not received the play, so its audience needs sets.
+#[derive(Default)]
+struct Interruptions {
+    gaps: Vec<Range<i64>>,
+    listeners: BTreeSet<u64>,
+    sessions: BTreeSet<u64>,
 }
 
 #[derive(Default)]
@@ -38,11 +47,13 @@ pub(crate) struct Audiences {
 
 impl Audiences {
     /// Adds a play under the caller's index. Plays must arrive in order of start time.
-    pub(crate) fn add_play(&mut self, index: usize, mount: Name, start_ms: i64, end_ms: i64) {
+    pub(crate) fn add_play(&mut self, index: usize, mount: Name, period: Range<i64>, gaps: Vec<Range<i64>>) {
+        let Range { start: start_ms, end: end_ms } = period;
+        let interruptions = (!gaps.is_empty()).then(|| Box::new(Interruptions { gaps, ..Interruptions::default() }));
         let slots = self.mounts.entry(mount).or_default();
         let reach_ms = slots.last().map_or(end_ms, |last| last.reach_ms.max(end_ms));
         let (audience, countries) = Default::default();
-        slots.push(Slot { index, start_ms, end_ms, reach_ms, audience, countries });
+        slots.push(Slot { index, start_ms, end_ms, interruptions, reach_ms, audience, countries });
     }
 
     /// Returns the audiences in order of the caller's indexes.
@@ -63,13 +74,16 @@ impl Audiences {
 
 impl Slot {
     fn within_ms(&self, range: &Range<i64>) -> u64 {
-        (range.end.min(self.end_ms) - range.start.max(self.start_ms)).max(0) as u64
+        let (start_ms, end_ms) = (range.start.max(self.start_ms), range.end.min(self.end_ms));
+        let gaps = self.interruptions.iter().flat_map(|it| &it.gaps);
+        let missed_ms: i64 = gaps.map(|gap| (gap.end.min(end_ms) - gap.start.max(start_ms)).max(0)).sum();
+        (end_ms - start_ms - missed_ms).max(0) as u64
     }
 }
 
 impl Sink for Audiences {
     fn segment(&mut self, segment: &Segment) {
-        let (span, on_air_ms) = (&segment.span, segment.on_air_ms());
+        let (span, on_air_ms, received_ms) = (&segment.span, segment.on_air_ms(), segment.received_ms());
         let Some(slots) = self.mounts.get_mut(&span.mount) else { return };
         if span.delay_ms > 0 {
             let start_ms = segment.session_start_ms;
@@ -88,15 +102,19 @@ impl Sink for Audiences {
         let live = self.listened_live.entry((span.mount, span.listener)).or_insert(earlier_live.unwrap_or(0..0));
         let next_column = self.columns.len();
         let column = *self.columns.entry(span.country).or_insert(next_column);
-        let first = slots.partition_point(|slot| slot.reach_ms <= on_air_ms.start);
+        let first = slots.partition_point(|slot| slot.reach_ms <= received_ms.start);
         for slot in slots[first..].iter_mut().take_while(|slot| slot.start_ms < on_air_ms.end) {
             let listened_ms = slot.within_ms(&on_air_ms);
-            if listened_ms == 0 {
+            if listened_ms == 0 && slot.within_ms(&received_ms) == 0 {
                 continue;
             }
             let sessions = (slot.index, span.listener, 0)..=(slot.index, span.listener, u64::MAX);
             let has_rewound_here = self.received.range(sessions).next().is_some();
             let (is_new_listener, is_new_session) = match before_rewinding {
+                _ if let Some(known) = &mut slot.interruptions => {
+                    let is_new_session = known.sessions.insert(segment.session);
+                    (known.listeners.insert(span.listener) && is_new_session, is_new_session)
+                }
                 None => (live.end <= slot.start_ms, segment.is_first_after(slot.start_ms)),
                 Some(before) => (
                     slot.within_ms(live) == 0,

@@ -1,6 +1,7 @@
 //! Merging and counting, without IO.
 
 pub(crate) mod airings;
+pub(crate) mod as_run;
 pub(crate) mod audience;
 pub(crate) mod blocks;
 pub(crate) mod calendar;

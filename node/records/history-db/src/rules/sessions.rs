@@ -35,6 +35,12 @@ pub(crate) fn split_transport(transport: &str) -> (&str, i64) {
     split.map_or((transport, 0), |(way, delay_ms)| (way, i64::from(delay_ms).min(MAX_DELAY_MS)))
 }
 
+/// Splits a stored transport into the rest and the length of the first burst in milliseconds.
+pub(crate) fn split_burst(transport: &str) -> (&str, i64) {
+    let split = transport.split_once('+').and_then(|(way, burst)| Some((way, burst.parse::<u16>().ok()?)));
+    split.map_or((transport, 0), |(way, burst_ms)| (way, burst_ms.into()))
+}
+
 /// A connection, with the writer's heartbeat as its end if it is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Span {
@@ -50,6 +56,8 @@ pub(crate) struct Span {
     pub transport: Name,
     /// How much earlier the connection's audio was on air. Zero for a live listener.
     pub delay_ms: i64,
+    /// How much earlier audio the player received when it connected.
+    pub burst_ms: i64,
     /// Set if this is no connection, but a [link](crate::Record::link) from this earlier hash of the listener.
     pub earlier: Option<u64>,
 }
@@ -79,6 +87,12 @@ impl Segment {
         let Span { end_ms, is_open, delay_ms, .. } = self.span;
         let end_ms = if is_open && delay_ms > 0 { (end_ms - UNCONFIRMED_MS).max(self.start_ms + 1) } else { end_ms };
         self.start_ms - delay_ms..end_ms - delay_ms
+    }
+
+    /// Like [`Self::on_air_ms`], but with the burst, which is no listening time.
+    pub(crate) fn received_ms(&self) -> Range<i64> {
+        let Range { start, end } = self.on_air_ms();
+        (start - self.span.burst_ms).max(self.previous_end_ms.unwrap_or(0).min(start))..end
     }
 
     /// Whether no earlier segment of the session reaches into the time after `from_ms`.

@@ -7,6 +7,7 @@ use super::{
     timeline::{Entry, MAX_GAP_MS, MAX_SKEW_MS},
 };
 use crate::{
+    day_log::{OnAir, Stretch},
     query::SpotState,
     record::{Insert, Order, Source},
 };
@@ -26,6 +27,7 @@ const UNKNOWN: &str = "the reason is not known";
 pub(crate) struct InsertAiring {
     pub insert: Insert,
     pub period: Range<i64>,
+    pub parts: Vec<Range<i64>>,
     /// The time that the parts cover.
     pub played_ms: i64,
     /// The start of the first gap between the parts.
@@ -54,14 +56,21 @@ impl InsertAirings {
             if start_ms > airing.period.end {
                 airing.interrupted_ms.get_or_insert(airing.period.end);
             }
+            airing.parts.push(start_ms..end_ms);
             airing.played_ms += (end_ms - start_ms.max(airing.period.end)).max(0);
             airing.period.end = airing.period.end.max(end_ms);
             // A node that takes over after a skip knows only the shortened length.
             airing.insert.planned_ms = airing.insert.planned_ms.max(insert.planned_ms);
         } else {
             self.latest.insert(key, self.all.len());
-            let played_ms = end_ms - start_ms;
-            self.all.push(InsertAiring { insert, period: start_ms..end_ms, played_ms, interrupted_ms: None });
+            let (period, played_ms) = (start_ms..end_ms, end_ms - start_ms);
+            self.all.push(InsertAiring {
+                insert,
+                parts: vec![period.clone()],
+                period,
+                played_ms,
+                interrupted_ms: None,
+            });
         }
     }
 }
@@ -114,6 +123,8 @@ pub(crate) struct Circumstances {
     pub sessions: Vec<(Range<i64>, Source)>,
     /// The starts of its songs, in order.
     pub songs_ms: Vec<i64>,
+    /// Its timeline, which has the causes.
+    pub stretches: Vec<Stretch>,
     pub now_ms: i64,
     /// Whether a time without a session proves that the mount was off air.
     pub is_complete: bool,
@@ -149,15 +160,26 @@ impl Circumstances {
         run.filter(|run| run.contains(&time_ms))
     }
 
-    fn off_air(&self, reason: &str) -> String {
-        if self.is_complete { reason.into() } else { format!("{reason}, or its records are missing") }
+    /// Why the mount lacked its usual audio at a time, or just after it.
+    fn cause(&self, time_ms: i64) -> Option<&str> {
+        let later = self.stretches.iter().skip_while(|stretch| stretch.period.end <= time_ms);
+        let near = later.take_while(|stretch| stretch.period.start <= time_ms + TOLERANCE_MS);
+        near.filter(|stretch| stretch.on_air != OnAir::Unknown).find_map(|it| it.causes.first()).map(String::as_str)
+    }
+
+    fn off_air(&self, reason: &str, time_ms: i64) -> String {
+        match self.cause(time_ms) {
+            Some(cause) => format!("{reason}: {cause}"),
+            None if self.is_complete => reason.into(),
+            None => format!("{reason}, or its records are missing"),
+        }
     }
 
     /// What ended playout's time on air at `end_ms`.
     fn takeover(&self, end_ms: i64, suffix: &str) -> String {
         match self.other_source(end_ms..end_ms + MAX_SKEW_MS) {
             Some(source) => format!("{} went on air{suffix}", name(source)),
-            None => self.off_air(&format!("the mount went off air{suffix}")),
+            None => self.off_air(&format!("the mount went off air{suffix}"), end_ms),
         }
     }
 
@@ -174,8 +196,10 @@ impl Circumstances {
             (Some(gap_ms), _) => self.takeover(gap_ms, ""),
             (None, Some(run)) if run.end <= end_ms + TOLERANCE_MS => self.takeover(run.end, ""),
             (None, Some(run)) if run.start >= start_ms - TOLERANCE_MS => "the playlists went on air during it".into(),
-            (None, Some(_)) => "it was skipped, or faded out for the schedule".into(),
-            (None, None) => UNKNOWN.into(),
+            (None, Some(_)) => {
+                self.cause(start_ms - TOLERANCE_MS).unwrap_or("it was skipped, or faded out for the schedule").into()
+            }
+            (None, None) => self.cause(start_ms - TOLERANCE_MS).unwrap_or(UNKNOWN).into(),
         };
         Some(SpotState::Cut(reason))
     }
@@ -201,7 +225,8 @@ impl Circumstances {
         // Another node may still take playout over.
         let is_over = |end_ms: i64| has_lost_its_turn || end_ms + MAX_GAP_MS <= settled_ms;
         let Some(run) = run else {
-            return is_over(due_ms).then(|| other.map_or_else(|| self.off_air("the mount was off air"), was_on_air));
+            return is_over(due_ms)
+                .then(|| other.map_or_else(|| self.off_air("the mount was off air", due_ms), was_on_air));
         };
         let track_end_ms = song_after(due_ms).unwrap_or(i64::MAX);
         let reason = match next_due_ms {
@@ -211,7 +236,7 @@ impl Circumstances {
             _ if run.end <= track_end_ms.saturating_add(TOLERANCE_MS) && run.end <= settled_ms => {
                 self.takeover(run.end, " before its turn")
             }
-            _ => UNKNOWN.into(),
+            _ => self.cause(due_ms).unwrap_or(UNKNOWN).into(),
         };
         is_over(run.end).then_some(reason)
     }

@@ -18,6 +18,10 @@ const NOTE_LAG_MS: i64 = 3_000;
 /// The number of latest parts that a new part is compared with.
 const RECENT: usize = 8;
 const UNOBSERVED: &str = "no server was running, or none kept records";
+const ALL_DOWN: &str = "all servers were down";
+const DELETED: &str = "the mount was deleted";
+/// A node's last heartbeat is at most this long after its last note, because its shutdown takes no longer.
+const SHUTDOWN_MS_MAX: i64 = 15_000;
 const RECORDS_MISSING: &str = "the records of the server that had the source are missing";
 const SILENT_FALLBACK: &str = "the fallback is silence";
 
@@ -52,7 +56,7 @@ fn noted(note: &Source) -> Option<Noted> {
     }
 }
 
-fn audio_of(source: &Source) -> (OnAir, &str) {
+pub(crate) fn audio_of(source: &Source) -> (OnAir, &str) {
     match source.kind.as_str() {
         "playout" => (OnAir::Playlist, ""),
         "dj" => (OnAir::Dj, &source.dj),
@@ -64,7 +68,7 @@ fn audio_of(source: &Source) -> (OnAir, &str) {
     }
 }
 
-fn is_live(on_air: OnAir) -> bool {
+pub(super) fn is_live(on_air: OnAir) -> bool {
     matches!(on_air, OnAir::Dj | OnAir::Encoder | OnAir::Relay | OnAir::Transcoder)
 }
 
@@ -154,6 +158,27 @@ fn append(all: &mut Vec<Stretch>, next: Stretch) {
     match all.last_mut().filter(is_continued) {
         Some(last) => join(last, next),
         None => all.push(next),
+    }
+}
+
+/// Explains the times without any record. They begin with the mount's deletion, or with the end of the last witness.
+fn explain_unobserved(stretches: &mut [Stretch], notes: &[Part], stops_ms: &[i64]) {
+    for at in 1..stretches.len().saturating_sub(1) {
+        let was_due = stretches[at - 1].on_air != OnAir::Idle;
+        let stretch = &mut stretches[at];
+        if stretch.on_air != OnAir::Unknown || stretch.causes.iter().all(|cause| cause != UNOBSERVED) {
+            continue;
+        }
+        let is_near = |time_ms: &i64| (time_ms - stretch.period.start).abs() <= SHUTDOWN_MS_MAX;
+        let (on_air, cause) = if notes.iter().any(|(period, note)| note.kind == "deleted" && is_near(&period.start)) {
+            (OnAir::Idle, DELETED)
+        } else if stops_ms.iter().any(is_near) {
+            (if was_due { OnAir::OffAir } else { OnAir::Idle }, ALL_DOWN)
+        } else {
+            continue;
+        };
+        stretch.on_air = on_air;
+        stretch.causes = vec![cause.to_owned()];
     }
 }
 
@@ -260,8 +285,8 @@ fn settle_shows(stretches: Vec<Stretch>) -> Vec<Stretch> {
     all
 }
 
-/// Divides a period into stretches. Both lists are in order of start time.
-pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part]) -> Vec<Stretch> {
+/// Divides a period into stretches. Both lists are in order of start time. `stops_ms` are the times at which nodes ended.
+pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part], stops_ms: &[i64]) -> Vec<Stretch> {
     let edges = sources.iter().chain(notes).flat_map(|(part, _)| [part.start, part.end]).chain([period.start]);
     let mut edges: Vec<_> = edges.filter(|edge| period.contains(edge)).chain([period.end]).collect();
     edges.sort_unstable();
@@ -275,6 +300,7 @@ pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part]) -
         let note = witnessed.at(start_ms).filter(|note| noted(note).is_some()).max_by_key(|note| noted(note));
         append(&mut all, describe(start_ms..end_ms, source, note));
     }
+    explain_unobserved(&mut all, notes, stops_ms);
     settle_shows(settle_outages(settle_gaps(all), notes))
 }
 

@@ -1,7 +1,7 @@
 //! Merges the parts of a play or a source session that different origins recorded, and drops the titles that a
 //! stall or a failover showed for a moment.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use super::{airings::Airing, calendar::MINUTE_MS};
 use crate::record::{Source, Track, WriterId};
@@ -10,7 +10,7 @@ use crate::record::{Source, Track, WriterId};
 pub(crate) const MAX_GAP_MS: i64 = 60_000;
 /// An overlap of up to this length with the next entry is clock skew, and is cut off. A longer overlap means that a
 /// partitioned cluster had two origins.
-pub(super) const MAX_SKEW_MS: i64 = 3_000;
+pub(crate) const MAX_SKEW_MS: i64 = 3_000;
 /// The number of a mount's latest entries that a part is compared with.
 const RECENT: usize = 8;
 /// A source that has reconnected sends its first title within this time.
@@ -83,9 +83,18 @@ pub(crate) struct Entry<T> {
     /// The writer and the end of the entry's first part.
     pub first_part: (WriterId, i64),
     pub airing: Airing,
+    /// The interruptions between its parts, in order.
+    pub gaps: Vec<Range<i64>>,
 }
 
 impl<T> Entry<T> {
+    /// The times between its interruptions.
+    pub(crate) fn periods(&self) -> impl Iterator<Item = Range<i64>> {
+        let starts = [self.start_ms].into_iter().chain(self.gaps.iter().map(|gap| gap.end));
+        let ends = self.gaps.iter().map(|gap| gap.start).chain([self.end_ms]);
+        starts.zip(ends).map(|(start_ms, end_ms)| start_ms..end_ms.min(self.end_ms)).filter(|period| !period.is_empty())
+    }
+
     /// Whether the entry has ended without covering any time.
     pub(super) fn is_empty(&self) -> bool {
         self.end_ms <= self.start_ms && !self.open
@@ -175,14 +184,16 @@ fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, 
     entry.subject.is_same(&part.subject) && (gap_ms < 0 || (gap_ms <= MAX_GAP_MS && !is_separated()))
 }
 
-/// Whether a source begins a new session with a title that it had already replaced.
+/// Whether a source begins a new session with a title that it had already replaced, or had before a long gap.
 fn is_repetition<T: Subject>(entries: &[Merged<T>], recent: &[usize], part: &Entry<T>) -> bool {
     let peers = || recent.iter().map(|index| &entries[*index]).filter(|it| it.separates(part)).map(|it| &it.entry);
     let has_replaced = |last: &Entry<T>| {
         last.airing.source == part.airing.source
             && !has_restarted(part, last)
-            && part.start_ms - last.end_ms <= MAX_GAP_MS
-            && !last.subject.is_same(&part.subject)
+            && match part.start_ms - last.end_ms <= MAX_GAP_MS {
+                true => !last.subject.is_same(&part.subject),
+                false => !part.airing.is_fallback,
+            }
     };
     part.airing.since_ms.is_some_and(|since_ms| part.start_ms - since_ms <= FIRST_TITLE_MS)
         && peers().max_by_key(|entry| entry.end_ms).is_some_and(has_replaced)
@@ -220,7 +231,9 @@ impl<T: Subject> Timeline<T> {
             self.entries.push(Merged { entry: part, is_resumed: false, is_repetition, uncut_end_ms: None });
             return self.entries.last().map(|merged| &merged.entry);
         };
+        let gap = self.entries[index].full_end_ms()..part.start_ms;
         let Merged { entry, is_resumed, .. } = &mut self.entries[index];
+        entry.gaps.extend(Some(gap).filter(|gap| gap.end - gap.start > T::MIN_LENGTH_MS));
         *is_resumed |= follows_others && continued != last;
         entry.subject.absorb(&part.subject);
         if part.end_ms >= entry.end_ms {

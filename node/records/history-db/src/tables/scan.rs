@@ -12,7 +12,7 @@ use crate::{
     rules::{
         airings::Airing,
         names::Names,
-        sessions::{Span, split_transport},
+        sessions::{Span, split_burst, split_transport},
         timeline::{Entry, Play},
     },
 };
@@ -111,7 +111,8 @@ pub(crate) fn connections(
             unsigned(OWN + 1)?
         };
         let (mount, player, country) = (name(5)?, name(OWN + 3)?, name(OWN + 4)?);
-        let (transport, delay_ms) = split_transport(row.get_ref(OWN + 5)?.as_str()?);
+        let (transport, burst_ms) = split_burst(row.get_ref(OWN + 5)?.as_str()?);
+        let (transport, delay_ms) = split_transport(transport);
         let earlier = transport.strip_prefix(LINK_PREFIX).and_then(|hex| u64::from_str_radix(hex, 16).ok());
         let span = Span {
             start_ms,
@@ -125,6 +126,7 @@ pub(crate) fn connections(
             country,
             transport: names.intern(if earlier.is_some() { LINK_PREFIX } else { transport }),
             delay_ms,
+            burst_ms,
             earlier,
         };
         visit(span, names).map(ControlFlow::Continue)
@@ -183,7 +185,7 @@ pub(crate) fn parts<T: Stored>(
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
         let first_part = (row.get::<_, i64>(1)? as u64, end_ms);
         let (open, mount, subject, airing) = (row.get(4)?, row.get(5)?, T::read(row)?, Airing::default());
-        visit(Entry { start_ms, end_ms, open, mount, subject, first_part, airing })
+        visit(Entry { start_ms, end_ms, open, mount, subject, first_part, airing, gaps: Vec::new() })
     })
 }
 

@@ -68,7 +68,7 @@ fn short_track_that_playout_repeats_after_a_dj_is_a_play() {
 }
 
 #[test]
-fn source_on_the_other_side_of_a_partition_ends_a_fallbacks_play() {
+fn source_on_the_other_side_of_a_partition_takes_the_time_of_a_fallbacks_play() {
     let plays_with_gap = |gap_ms: i64| {
         let source = |kind: &str| Detail::Source(Source { kind: kind.into(), ..Source::default() });
         let mut records = vec![record(T0, 200_000, source("source"))];
@@ -77,7 +77,7 @@ fn source_on_the_other_side_of_a_partition_ends_a_fallbacks_play() {
         }
         Node::with(records).plays(T0, T0 + HOUR).len()
     };
-    assert_eq!([2_000, 30_000].map(plays_with_gap), [1, 2]);
+    assert_eq!([2_000, 30_000].map(plays_with_gap), [0, 0]);
 }
 
 #[test]

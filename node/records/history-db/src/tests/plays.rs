@@ -104,19 +104,19 @@ fn play_keeps_its_dj_across_a_fallback_without_a_title() {
 }
 
 #[test]
-fn play_is_not_shortened_by_the_other_side_of_a_short_partition() {
+fn later_of_two_sources_in_a_partition_gets_the_time() {
     let node = Node::with([play("Live", T0, MINUTE), play("Automation", T0 + 53 * SECOND, 7 * SECOND)]);
-    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("Live", 0, 60), ("Automation", 53, 60)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("Live", 0, 53), ("Automation", 53, 60)]);
 }
 
 #[test]
-fn next_title_on_the_other_side_of_a_partition_does_not_end_a_play() {
+fn plays_of_a_partition_do_not_depend_on_the_node_that_recorded_them() {
     let (mut near, mut far) = (Node::new(1), Node::new(2));
     near.add([show("ann", T0, 62 * SECOND), play("Live", T0 + MINUTE, 2 * SECOND)], T0 + HOUR);
     let (split_ms, next_ms) = (T0 + 58 * SECOND, T0 + MINUTE + 20);
     far.add([show("", split_ms, HOUR), play("One", split_ms, 2_020), play("Two", next_ms, MINUTE)], T0 + 2 * HOUR);
     near.fetch(&far);
-    let expected = [("One", 58, 60), ("Live", 60, 62), ("Two", 60, 120)];
+    let expected = [("One", 58, 60), ("Two", 60, 120)];
     assert_eq!(timeline(&near.plays(T0, T0 + HOUR)), expected);
 
     let mut next_origin = Node::new(3);
@@ -145,13 +145,13 @@ fn repeated_title_is_a_new_play_after_another_title_or_a_long_gap() {
 }
 
 #[test]
-fn clock_skew_is_cut_off_but_the_plays_of_a_partition_overlap() {
+fn plays_overlap_neither_through_clock_skew_nor_in_a_partition() {
     let node = Node::with([
         play("One", T0, 62 * SECOND),
         play("Two", T0 + MINUTE, MINUTE),
         play("Three", T0 + 90 * SECOND, MINUTE),
     ]);
-    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 60), ("Two", 60, 120), ("Three", 90, 150)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 60), ("Two", 60, 90), ("Three", 90, 150)]);
 }
 
 #[test]

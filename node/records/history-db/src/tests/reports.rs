@@ -77,17 +77,17 @@ fn ppl_multiplies_listener_hours_by_tracks_per_hour() {
     assert_eq!(
         lines,
         [
-            "mount,country,listener_hours,percent_of_listener_hours,average_tracks_per_hour,performances",
-            "/a,all,1.2500,100.00,4.00,5",
-            "/a,unknown,0.1000,8.00,4.00,0",
-            "/a,DE,0.1500,12.00,4.00,1",
-            "/a,US,1.0000,80.00,4.00,4",
-            "/b,all,0.7500,100.00,1.00,1",
-            "/b,US,0.7500,100.00,1.00,1",
-            "all,all,2.0000,100.00,2.88,6",
-            "all,unknown,0.1000,5.00,4.00,0",
-            "all,DE,0.1500,7.50,4.00,1",
-            "all,US,1.7500,87.50,2.71,5",
+            "mount,country,listener_hours,percent_of_listener_hours,average_tracks_per_hour,performances,untitled_hours",
+            "/a,all,1.2500,100.00,4.00,5,0.0000",
+            "/a,unknown,0.1000,8.00,4.00,0,0.0000",
+            "/a,DE,0.1500,12.00,4.00,1,0.0000",
+            "/a,US,1.0000,80.00,4.00,4,0.0000",
+            "/b,all,0.7500,100.00,1.00,1,0.0000",
+            "/b,US,0.7500,100.00,1.00,1,0.0000",
+            "all,all,2.0000,100.00,2.88,6,0.0000",
+            "all,unknown,0.1000,5.00,4.00,0,0.0000",
+            "all,DE,0.1500,7.50,4.00,1,0.0000",
+            "all,US,1.7500,87.50,2.71,5,0.0000",
         ]
     );
     assert_eq!(summary.file_name, "ppl_2026-12-01_2026-12-31.csv");
@@ -197,5 +197,5 @@ fn robots_change_no_royalty_figure() {
     }
     node.maintain(&keep_days(1), &UTC, T0 + 3 * DAY);
     let (lines, _) = report(&node, &request(ReportKind::Ppl), &UTC);
-    assert_eq!(lines[1], "/a,all,1.2500,100.00,4.00,5");
+    assert_eq!(lines[1], "/a,all,1.2500,100.00,4.00,5,0.0000");
 }

@@ -42,7 +42,14 @@ fn song(id: u64, start_s: i64, end_s: i64) -> Record {
 
 fn query(now_s: i64) -> SpotsQuery {
     let selection = Selection { mount: Some("/a".into()), from_ms: T0, until_ms: at(now_s) };
-    SpotsQuery { selection, now_ms: at(now_s), is_complete: true, playlist: None, tracks: Vec::new() }
+    SpotsQuery {
+        selection,
+        now_ms: at(now_s),
+        is_complete: true,
+        playlist: None,
+        tracks: Vec::new(),
+        other_playlists: Vec::new(),
+    }
 }
 
 fn rows(node: &Node, query: &SpotsQuery) -> Vec<SpotRow> {
@@ -65,20 +72,19 @@ fn outcomes(node: &Node, now_s: i64) -> Vec<String> {
 }
 
 #[test]
-fn insert_neither_splits_a_play_nor_changes_a_royalty_report() {
+fn insert_takes_its_time_from_the_song_and_is_in_no_royalty_report() {
     let music = [source("playout", 0, 400), song(1, 0, 200), song(2, 200, 400), listen(1, T0, HOUR)];
-    let with_spot = music.iter().cloned().chain([order("spots", 100, ""), aired(170, 200, spot(9, Some(100)))]);
-    let (with_spot, without) = (Node::with(with_spot), Node::with(music.clone()));
-    let report = |node: &Node| {
-        let (selection, service) = (range(T0, T0 + DAY), "Radio".into());
-        let request = ReportRequest { kind: ReportKind::Plays, selection, service, category: 'A', country: None };
-        let mut file = Vec::new();
-        node.reader.report(&request, &UTC, &mut file).unwrap();
-        file
-    };
-    assert_eq!(report(&with_spot), report(&without));
+    let with_spot = Node::with(music.into_iter().chain([order("spots", 100, ""), aired(170, 200, spot(9, Some(100)))]));
+    let (selection, service, mut file) = (range(T0, T0 + DAY), "Radio".into(), Vec::new());
+    let request = ReportRequest { kind: ReportKind::Plays, selection, service, category: 'A', country: None };
+    with_spot.reader.report(&request, &UTC, &mut file).unwrap();
+    let report = String::from_utf8(file).unwrap();
+    assert_eq!(
+        Vec::from_iter(report.lines().filter_map(|line| line.split(',').nth(2))),
+        ["length_s", "170.0", "200.0"]
+    );
     let plays = with_spot.plays(T0, T0 + DAY);
-    assert_eq!((&plays, plays.len(), plays[0].playlist.as_str()), (&without.plays(T0, T0 + DAY), 2, "hits"));
+    assert_eq!((plays.len(), plays[0].playlist.as_str()), (2, "hits"));
     assert_eq!(outcomes(&with_spot, 400), ["170 aired"]);
 }
 

@@ -2,11 +2,11 @@
 
 use super::*;
 
-fn session(kind: &str, agent: &str, start_ms: i64, length_ms: i64) -> Record {
+pub(super) fn session(kind: &str, agent: &str, start_ms: i64, length_ms: i64) -> Record {
     record(start_ms, length_ms, Detail::Source(Source { dj: String::new(), kind: kind.into(), agent: agent.into() }))
 }
 
-fn note(kind: &str, text: &str, start_ms: i64, length_ms: i64) -> Record {
+pub(super) fn note(kind: &str, text: &str, start_ms: i64, length_ms: i64) -> Record {
     on(&notes_log("/a"), session(kind, text, start_ms, length_ms))
 }
 
@@ -16,7 +16,7 @@ fn song(playlist: &str, start_ms: i64, length_ms: i64) -> Record {
 }
 
 fn query(from_ms: i64, until_ms: i64, now_ms: i64) -> TimelineQuery {
-    TimelineQuery { mount: "/a".into(), range: from_ms..until_ms, now_ms, is_deleted: false }
+    TimelineQuery { mount: "/a".into(), range: from_ms..until_ms, now_ms, is_deleted: false, is_complete: false }
 }
 
 /// The timeline from `T0` until now, which is `length_ms` later.

@@ -21,6 +21,7 @@ pub(super) enum Query {
     Stats(Selection, By),
     Episodes(Selection),
     Plays(Selection),
+    Items(Selection),
     Report(ReportRequest),
     Sources(Selection),
     Spots(SpotsQuery),
@@ -67,7 +68,11 @@ impl Query {
             }
             Kind::Plays => {
                 let request: PlaysRequest = decode(query)?;
-                of_mount(&request.mount, request.from_ms, request.until_ms).map(Self::Plays)
+                of_mount(&request.mount, request.from_ms, request.until_ms).map(if request.all {
+                    Self::Items
+                } else {
+                    Self::Plays
+                })
             }
             Kind::Sources => {
                 let request: SourceSessionsRequest = decode(query)?;
@@ -88,6 +93,7 @@ impl Query {
                     // The names in the records are cleaned in the same way.
                     playlist: (!playlist.is_empty()).then(|| Tags::clean_text(&playlist)),
                     tracks: (!track.is_empty()).then_some(track).into_iter().collect(),
+                    other_playlists: Vec::new(),
                 }))
             }
             Kind::Timeline => {
@@ -105,6 +111,7 @@ impl Query {
             Self::Stats(selection, _)
             | Self::Episodes(selection)
             | Self::Plays(selection)
+            | Self::Items(selection)
             | Self::Sources(selection) => selection,
             Self::Report(request) => &request.selection,
             Self::Spots(query) => &query.selection,

@@ -54,7 +54,7 @@ pub(super) fn run(
         of_listeners.extend(periods.map(|it| coverage::without_listeners(it.start_ms, it.end_ms, zone)));
         found.warnings.extend(of_listeners);
     }
-    if matches!(query, Query::Plays(_) | Query::Report(_) | Query::Spots(_)) {
+    if matches!(query, Query::Plays(_) | Query::Items(_) | Query::Report(_) | Query::Spots(_)) {
         // The first message carries the warnings, so this one cannot wait for the end of the query.
         let expired = reader.sealed_days()?.into_iter();
         let expired = expired.filter(|day| day.end_ms > selection.from_ms && day.start_ms < selection.until_ms);
@@ -65,7 +65,8 @@ pub(super) fn run(
     match query {
         Query::Stats(selection, by) => stats(reader, selection, *by, found, zone, sink),
         Query::Episodes(selection) => episode_stats(reader, selection, found, (zone, catalog), sink),
-        Query::Plays(selection) => plays(reader, selection, found, sink),
+        Query::Plays(selection) => plays(found, sink, |visit| reader.plays_with_djs(selection, visit)),
+        Query::Items(selection) => plays(found, sink, |visit| reader.items(selection, has_all_records, visit)),
         Query::Report(request) => report(reader, request, found, zone, sink),
         Query::Sources(selection) => sources(reader, selection, found.warnings, sink),
         Query::Timeline(request) => timeline::send(reader, request, found, (zone, catalog), sink),
@@ -148,7 +149,11 @@ fn play_info(play: PlayRow, dj: &str) -> PlayInfo {
     PlayInfo {
         mount: play.mount,
         start_ms: unsigned(play.start_ms),
-        length_ms: unsigned(play.end_ms - play.start_ms),
+        length_ms: unsigned(play.length_ms),
+        kind: play.kind.as_str().into(),
+        cause: play.cause,
+        end_ms: unsigned(play.end_ms),
+        listened_ms: play.audience.as_ref().map(|audience| audience.listened_ms),
         text: play.track.text,
         artist: play.track.artist,
         title: play.track.title,
@@ -162,9 +167,15 @@ fn play_info(play: PlayRow, dj: &str) -> PlayInfo {
     }
 }
 
-fn plays(reader: &Reader, selection: &Selection, found: HistoryCoverage, sink: &Sink) -> db::Result<()> {
+type Visitor<'a> = &'a mut dyn FnMut(PlayRow, &str) -> io::Result<()>;
+
+fn plays(
+    found: HistoryCoverage,
+    sink: &Sink,
+    read: impl FnOnce(Visitor<'_>) -> db::Result<db::Coverage>,
+) -> db::Result<()> {
     let mut reply = PlaysReply { coverage: Some(found), plays: Vec::new() };
-    reader.plays_with_djs(selection, |play, dj| {
+    read(&mut |play, dj| {
         reply.plays.push(play_info(play, dj));
         if reply.plays.len() == ROWS_PER_MESSAGE { sink.send(&mem::take(&mut reply)) } else { Ok(()) }
     })?;
@@ -207,7 +218,8 @@ fn report(
         }
     };
     output.flush()?;
-    // The coverage is sent again, because this warning is known only now.
+    // The coverage is sent again, because these warnings are known only now.
+    found.warnings.extend(coverage::untitled(summary.untitled_ms));
     found.warnings.extend(coverage::unlocated(summary.unlocated_performances, summary.performances));
     let mut reply = RoyaltyReportReply { coverage: Some(found), ..RoyaltyReportReply::default() };
     for play in summary.incomplete {
@@ -230,7 +242,7 @@ fn report(
 
 fn sources(reader: &Reader, selection: &Selection, warnings: Vec<String>, sink: &Sink) -> db::Result<()> {
     let mut reply = SourceSessionsReply { sessions: Vec::new(), warnings };
-    for SourceRow { start_ms, end_ms, source, dj_id, .. } in reader.sources(selection)? {
+    for SourceRow { start_ms, end_ms, source, dj_id, .. } in reader.broadcasts(selection)? {
         let (start_ms, end_ms) = (unsigned(start_ms), unsigned(end_ms));
         reply.sessions.push(SourceSession { kind: source.kind, dj: source.dj, start_ms, end_ms, dj_id });
         if reply.sessions.len() == ROWS_PER_MESSAGE {

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, mem};
 
 use autoradio_history_db::{self as db, Reader, Selection, SpotRow, SpotState, SpotsQuery};
-use autoradio_machine::Catalog;
+use autoradio_machine::{
+    Catalog,
+    library::{Library, NamedPlaylist, Track, TrackId},
+};
 use autoradio_proto::admin::{HistoryCoverage, SpotAiring, SpotInfo, SpotsReply};
 use autoradio_text::Tags;
 use jiff::tz::TimeZone;
@@ -31,6 +34,7 @@ pub(super) fn send(
         let with_path = catalog.library.tracks.iter().filter(|(_, track)| track.has_path(&name));
         query.tracks.extend(with_path.map(|(id, _)| id.to_string()));
         query.tracks.extend(Some(Tags::clean_text(&name)).filter(|title| !title.is_empty()));
+        query.other_playlists = playlists_without(&catalog.library, &query.tracks, query.now_ms.unsigned_abs());
     }
     let (mut reply, mut totals) = (SpotsReply { coverage: Some(found), ..SpotsReply::default() }, Totals::default());
     reader.spots(&query, |row| {
@@ -43,6 +47,21 @@ pub(super) fn send(
     })?;
     reply.spots = totals.0.into_values().collect();
     Ok(sink.send(&reply)?)
+}
+
+/// The playlists that have none of the tracks with these ids or titles, also not in their steps.
+fn playlists_without(library: &Library, tracks: &[String], now_ms: u64) -> Vec<String> {
+    let tracks = Vec::from_iter(tracks.iter().map(|name| name.to_lowercase()));
+    let is_wanted = |(id, track): &(TrackId, &Track)| {
+        tracks.contains(&id.to_string()) || tracks.contains(&track.tags.to_title("").text().to_lowercase())
+    };
+    let inserts = library.playlists.iter().filter(|(_, playlist)| playlist.is_insert());
+    let all = BTreeMap::from_iter(inserts.flat_map(|(name, playlist)| library.with_steps((name, playlist))));
+    let has_track = |(_, step): NamedPlaylist<'_>| library.members(step, now_ms).iter().any(is_wanted);
+    all.into_iter()
+        .filter(|named| !library.with_steps(*named).any(has_track))
+        .map(|(name, _)| name.to_string())
+        .collect()
 }
 
 fn outage_warnings(reader: &Reader, query: &SpotsQuery, zone: &TimeZone) -> db::Result<Vec<String>> {

@@ -33,7 +33,13 @@ pub(super) fn send(
     let Selection { mount, from_ms, until_ms } = request.selection.clone();
     let mount = mount.unwrap_or_default();
     let is_deleted = catalog.mounts.keys().all(|name| name.as_str() != mount);
-    let query = TimelineQuery { mount, range: from_ms..until_ms, now_ms: request.now_ms, is_deleted };
+    let query = TimelineQuery {
+        mount,
+        range: from_ms..until_ms,
+        now_ms: request.now_ms,
+        is_deleted,
+        is_complete: found.warnings.is_empty(),
+    };
     let mut reply = TimelineReply { coverage: Some(found), ..TimelineReply::default() };
     if request.by_month {
         reply.months = reader.months_on_air(&query, zone)?.into_iter().map(air_time).collect();

@@ -108,6 +108,13 @@ pub(crate) fn unlocated(omitted: u64, all: u64) -> Option<String> {
     })
 }
 
+/// The warning for a report in whose time some audio had no title.
+pub(crate) fn untitled(length_ms: u64) -> Option<String> {
+    let length = autoradio_text::duration::show(std::time::Duration::from_secs(length_ms / 1_000));
+    (length_ms > 0)
+        .then(|| format!("{length} of audio had no title, so its songs are missing; set the encoders to send titles"))
+}
+
 /// The warning for a result that needed expired sessions.
 pub(crate) fn expired(before_ms: i64, zone: &TimeZone) -> String {
     format!("the sessions before {} have expired, and only their daily totals remain", time(before_ms, zone))

@@ -36,7 +36,7 @@ fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
             bytes_per_second: listening.bytes_per_s,
             player: listening.identity.player.into(),
             country: listening.identity.country.into_iter().flatten().map(char::from).collect(),
-            transport: listening.way.as_str().into(),
+            transport: listening.transport(),
         }),
         Subject::Episode { listener, episode } => Detail::Episode { listener, episode },
         Subject::Play(play) => {

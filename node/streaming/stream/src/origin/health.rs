@@ -1,11 +1,11 @@
-//! Source health (`--silence-after`): detects silent audio and frozen streams.
+//! Source health: detects silent audio and frozen streams.
 //!
 //! A source counts as healthy unless a fault is measured, so a failed decoder never takes a source off the air.
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, MountName};
-use autoradio_media::{Cut, FrameKind};
+use autoradio_machine::{Catalog, MountName, SilenceRule};
+use autoradio_media::{Container, Cut, FrameKind, SilenceWatch};
 use autoradio_runtime::{
     backoff::Backoff,
     problems::{Problem, Problems, Scope},
@@ -22,6 +22,8 @@ const FROZEN_MIN: Duration = Duration::from_millis(3_500);
 /// when a source begins many Ogg chains in a row.
 const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(250);
+
 /// A problem with a source's audio.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fault {
@@ -36,9 +38,10 @@ pub(super) struct SourceHealth {
     metrics: Arc<Metrics>,
     problems: Problems,
     mount: MountName,
-    /// The mount's `--silence-after`.
-    after: Option<Duration>,
+    rule: Option<SilenceRule>,
+    watch: SilenceWatch,
     header: Option<Bytes>,
+    /// ffmpeg decodes the formats to which the watch is blind, but only for a mount with `--silence-after`.
     meter: Option<SilenceMeter>,
     /// The latest silence measurement. It is kept when the meter that produced it is replaced.
     reading: Result<Duration, String>,
@@ -52,8 +55,9 @@ impl SourceHealth {
         Self {
             metrics: ctx.metrics.clone(),
             problems: ctx.problems.clone(),
+            rule: ctx.known_mount(&mount).and_then(|mount| mount.silence_rule()),
             mount,
-            after: None,
+            watch: SilenceWatch::default(),
             header: None,
             meter: None,
             reading: Ok(Duration::ZERO),
@@ -63,24 +67,44 @@ impl SourceHealth {
         }
     }
 
-    /// Whether the mount has silence detection enabled.
-    pub(super) fn is_enabled(&self) -> bool {
-        self.after.is_some()
+    /// The longest time between two checks of a source that sends nothing.
+    pub(super) fn check_interval(&self) -> Duration {
+        self.rule
+            .map_or(Duration::MAX, |rule| Duration::from_millis((rule.after_ms / 10).into()).max(CHECK_INTERVAL_MIN))
     }
 
     /// Whether the source has been silent or frozen for longer than the mount allows.
-    pub(super) fn is_dead_air(&self) -> bool {
+    pub(super) fn is_silent(&self) -> bool {
         matches!(self.fault, Some((Fault::Silent | Fault::Frozen, _)))
     }
 
-    /// Feeds the source's frames to the silence meter, whether or not the source is on air.
+    /// Whether other audio must replace the source for that reason.
+    pub(super) fn is_dead_air(&self) -> bool {
+        self.is_silent() && self.rule.is_some_and(|rule| rule.replaces)
+    }
+
+    /// If the source must make a sound before it replaces other audio: how long it has been silent.
+    pub(super) fn awaited_sound(&self) -> Option<Duration> {
+        self.watch.silence().filter(|_| self.rule.is_some_and(|rule| rule.awaits_sound))
+    }
+
+    fn needs_ffmpeg(&self) -> bool {
+        self.watch.is_blind() && self.rule.is_some_and(|rule| rule.is_set)
+    }
+
+    /// Measures the source's frames, whether or not the source is on air.
     pub(super) fn feed(&mut self, content_type: &str, cuts: &[Cut]) {
+        let (container, after_ms) = (Container::of_mime(content_type), self.rule.map(|rule| rule.after_ms));
         for cut in cuts {
+            // Detection may be turned on later, and then needs the header.
+            if after_ms.is_some() || cut.kind == FrameKind::Header {
+                self.watch.push(container, cut, Duration::from_millis(after_ms.unwrap_or(0).into()));
+            }
             if cut.kind == FrameKind::Header {
                 // Some ffmpeg versions stop decoding at a new Ogg chain, so each chain gets a new decoder.
                 (self.header, self.meter) = (Some(cut.data.clone()), None);
             }
-            if self.is_enabled()
+            if self.needs_ffmpeg()
                 && self.meter.is_none()
                 && cut.kind == FrameKind::Join
                 && self.next_start <= Instant::now()
@@ -104,10 +128,14 @@ impl SourceHealth {
 
     /// Updates the fault of a source that has sent nothing for `idle`. A DJ who is early for their slot may be silent.
     pub(super) fn check(&mut self, catalog: &Catalog, idle: Duration, is_early: bool) {
-        let after_ms = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_after_ms).filter(|_| !is_early);
-        self.after = after_ms.map(|ms| Duration::from_millis(ms.into()));
-        let Some(after) = self.after else {
-            (self.meter, self.reading, self.fault) = (None, Ok(Duration::ZERO), None);
+        self.rule = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_rule());
+        if !self.needs_ffmpeg() {
+            self.meter = None;
+            self.reading = Ok(self.watch.silence().unwrap_or_default());
+        }
+        let Some(after) = self.rule.filter(|_| !is_early).map(|rule| Duration::from_millis(rule.after_ms.into()))
+        else {
+            self.fault = None;
             return;
         };
         match self.meter.as_ref().map(SilenceMeter::reading) {

@@ -4,6 +4,8 @@ mod mp3;
 mod opus;
 mod video;
 
+pub(crate) use mp3::mute as mute_mp3;
+
 /// Starts the mark of a frame. The source's letter and eight digits follow.
 const MARK: &[u8] = b"#!#";
 

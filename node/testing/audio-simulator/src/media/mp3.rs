@@ -10,6 +10,10 @@ const HUM: [u8; 10] = [0, 0, 0, 0x08, 0, 0x5f, 0, 0, 0, 0x02];
 const MARK_AT: usize = 37;
 const KBIT_PER_S: [usize; 16] = [0, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320, 0];
 
+pub(crate) fn mute(frame: &mut [u8]) {
+    frame[4..][..HUM.len()].fill(0);
+}
+
 /// The codec for this sample rate.
 pub(super) struct Mp3(pub(super) u64);
 

@@ -3,6 +3,7 @@
 //!
 //! Times are seconds since 01:52 on Sunday, 28 March 2027, in Berlin. Each track is a tone of its own.
 
+mod as_run;
 mod audio;
 mod logs;
 pub(crate) mod show_file;
@@ -10,7 +11,7 @@ pub(crate) mod week;
 
 use std::ops::Range;
 
-pub(crate) use self::{audio::Heard, logs::Logs};
+pub(crate) use self::{as_run::Reports, audio::Heard, logs::Logs};
 pub use crate::{station::feed_server::SHOW_FILE_URL, week::RADIO};
 
 /// Something that starts on the second does so within this time, and a log has the time at which a track was heard.
@@ -85,6 +86,12 @@ pub enum Event {
     LoseMajority,
     /// Starts every node that is not running.
     StartDeadNodes,
+    /// Whether the source with this letter sends silence from now on.
+    Mute(char, bool),
+    /// The source with this letter sends titles.
+    SendTitles(char),
+    /// The script expects nothing of the programme. The reports must agree with whatever the listeners have received.
+    CompareOnlyReports,
 }
 
 /// When an ordered track starts.

@@ -21,7 +21,7 @@ const BLOCK_FRAMES: usize = 4;
 /// The longest run of blocks that may be something else: the joint of two tracks.
 pub(crate) const JOINT_BLOCKS_MAX: usize = 2;
 /// A block with a lower peak is silent.
-const SILENT_PEAK: u16 = 30;
+pub(crate) const SILENT_PEAK: u16 = 30;
 
 /// The content of a block of audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,9 @@ pub(crate) struct Recorder {
 impl Recorder {
     pub(crate) fn connect(machines: &mut Machines, node: Host, mount: &'static str) -> Self {
         let socket = machines.tcp.connect(FIRST_CLIENT, SocketAddrV4::new(ip(node), 80));
-        machines.tcp.write(socket, format!("GET /_stream{mount} HTTP/1.0\r\nUser-Agent: player\r\n\r\n").into_bytes());
+        machines
+            .tcp
+            .write(socket, format!("GET /_stream{mount} HTTP/1.0\r\nUser-Agent: player/{socket}\r\n\r\n").into_bytes());
         let (name, decoder) = (format!("n{node}{mount}#{socket}"), FORMAT.decoder());
         let (has_head, audio, pending, marks, starts_ms, dry_at_ms) = Default::default();
         Self { name, node, mount, socket: Some(socket), has_head, decoder, audio, pending, marks, starts_ms, dry_at_ms }

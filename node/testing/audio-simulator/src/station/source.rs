@@ -11,7 +11,7 @@ use crate::{
         links::{FIRST_CLIENT, Host, ip},
         tcp::SocketId,
     },
-    media::{Encoder, Format},
+    media::{Encoder, Format, mute_mp3},
     plan::{MountPlan, SourcePlan},
 };
 
@@ -58,6 +58,8 @@ pub(crate) struct Source {
     next_frame: u64,
     /// Set during a stall: whether the audio is sent afterwards.
     pub(crate) stall: Option<bool>,
+    /// Whether its MP3 frames are silent.
+    pub(crate) is_muted: bool,
     title_request: Option<(SocketId, String)>,
     /// The titles that a node has acknowledged, and when.
     pub(crate) titles: Vec<(u64, String)>,
@@ -80,6 +82,7 @@ impl Source {
             leaves_at_ms: None,
             next_frame: 0,
             stall: None,
+            is_muted: false,
             title_request: None,
             titles: Vec::new(),
             interruptions: Vec::new(),
@@ -208,7 +211,9 @@ impl Source {
             }
             return;
         }
-        let bytes = numbers.map(|number| encoder.encode(self.plan.letter, number)).collect::<Vec<_>>().concat();
+        let mut frames = Vec::from_iter(numbers.map(|number| encoder.encode(self.plan.letter, number)));
+        frames.iter_mut().filter(|_| self.is_muted).for_each(|frame| mute_mp3(frame));
+        let bytes = frames.concat();
         if !bytes.is_empty() {
             machines.tcp.write(connection.socket, bytes);
         }

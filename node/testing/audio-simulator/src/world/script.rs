@@ -9,8 +9,8 @@ use super::{WRITE_OUT_MS, World};
 use crate::{
     machine::links::{FIRST_CLIENT, ip},
     scenario::encoder,
-    script::{Heard, Live, Logs, Script, Track, show_file},
-    station::{source::WRITE_INTERVAL_MS, split_response, status_of},
+    script::{Event, Heard, Live, Logs, Reports, Script, Track, show_file},
+    station::{recorder::Recorder, source::WRITE_INTERVAL_MS, split_response, status_of},
     week::RADIO,
 };
 
@@ -32,6 +32,9 @@ impl World<'_> {
         }
         let end_ms = self.machines.now_ms();
         self.listen_until(end_ms + WRITE_OUT_MS, &mut recorders)?;
+        if script.events.iter().any(|(_, event)| *event == Event::CompareOnlyReports) {
+            return self.compare_reports(script, &recorders);
+        }
         let (history, spots) = (self.radioctl_json(&["history", RADIO])?, self.radioctl_json(&["spots", RADIO])?);
         let logs = Logs::new(&history, &spots, self.preview.as_ref(), &self.results.webhooks)?;
         logs.describe(end_ms).for_each(|row| self.machines.note(RADIO, row));
@@ -49,6 +52,20 @@ impl World<'_> {
         }
         differences.extend(Heard::unchecked_orders(script, &listeners));
         differences.sort();
+        differences.into_iter().for_each(|(at_ms, text)| self.report(at_ms, text));
+        Ok(())
+    }
+
+    fn compare_reports(&mut self, script: &Script, recorders: &[Recorder]) -> anyhow::Result<()> {
+        let reports = Reports {
+            items: self.radioctl_json(&["history", RADIO, "--all"])?,
+            stats: self.radioctl_json(&["stats"])?,
+            timeline: self.radioctl_json(&["timeline", RADIO])?,
+            royalties: self.radioctl_json(&["report", "plays", "--month=2027-03"])?,
+        };
+        reports.items["plays"].as_array().into_iter().flatten().for_each(|item| self.machines.note(RADIO, item));
+        let listeners = recorders.iter().map(|recorder| recorder.blocks(&self.machines.folder));
+        let differences = reports.compare(script, &listeners.collect::<anyhow::Result<Vec<_>>>()?)?;
         differences.into_iter().for_each(|(at_ms, text)| self.report(at_ms, text));
         Ok(())
     }

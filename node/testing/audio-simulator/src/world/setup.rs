@@ -66,6 +66,8 @@ impl World<'_> {
         let burst = mount.burst_s.map(|seconds| format!("--burst={seconds}s"));
         let settings = burst.as_deref().into_iter().chain(mount.is_recorded.then_some("--record=1d"));
         let settings = settings.chain(mount.has_low_latency.then_some("--latency=low"));
+        // The sound of the simulated video is silence.
+        let settings = settings.chain(matches!(mount.format, Format::Video(_)).then_some("--silence-after=off"));
         let relayed = mount.sources.iter().filter(|it| it.is_relayed);
         let relays = Vec::from_iter(relayed.map(|it| format!("--relay=http://{}/live", ip(source::host(it)))));
         let settings = settings.chain(relays.iter().flat_map(|relay| [relay, "--allow-private"]));

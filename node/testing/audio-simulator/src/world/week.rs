@@ -180,6 +180,13 @@ impl World<'_> {
                 self.feed_server.step(&mut self.machines);
             }
             Event::ServeShowFile { seconds, .. } => self.feed_server.serve_show_file(seconds),
+            Event::Mute(letter, is_muted) => {
+                self.sources.iter_mut().filter(|it| it.plan.letter == letter).for_each(|it| it.is_muted = is_muted)
+            }
+            Event::SendTitles(letter) => {
+                self.sources.iter_mut().for_each(|it| it.plan.has_titles |= it.plan.letter == letter)
+            }
+            Event::CompareOnlyReports => {}
             Event::BreakFeed => self.feed_server.is_broken = true,
             Event::CutPowerOfPlayingNode => {
                 let node = self.playing_node(RADIO)?;

@@ -3,6 +3,7 @@
 //! `run` applies all of the simulator's checks. A scenario asserts only what it expects beyond them.
 
 mod alerts;
+mod as_run;
 mod deaths;
 mod fallbacks;
 mod membership;

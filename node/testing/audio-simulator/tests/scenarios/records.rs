@@ -94,7 +94,8 @@ fn history_matches_200_scripted_listeners_when_the_origin_dies() {
     for [history, stats] in report.outputs.as_chunks().0 {
         let plays = history["plays"].as_array().unwrap();
         let audience = |title| plays.iter().find(|play| play["text"] == title).unwrap()["listeners"].clone();
-        assert_eq!(["A2", "A3", "A4", "A5"].map(audience), [173, 153, 153, 107]);
+        // The first burst gives the end of A2 to 7 more listeners, and that of A4 to 12.
+        assert_eq!(["A2", "A3", "A4", "A5"].map(audience), [180, 153, 165, 107]);
         let total = &stats["total"];
         assert_eq!([&total["unique_listeners"], &total["sessions"]], [190, 200]);
         let recorded_ms = total["listener_hours"].as_f64().unwrap() * 3_600_000.0;

@@ -3,6 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use autoradio_access::{Access, Anonymizer, ListenerHash};
+use autoradio_cluster::raft::RaftHandle;
 use autoradio_events::history::{Client, Identify, Identity};
 use autoradio_machine::MountName;
 use autoradio_media::MountLog;
@@ -21,6 +22,7 @@ struct Identities {
     anonymizer: Anonymizer,
     access: Access,
     logs: MountLogs,
+    raft: RaftHandle,
 }
 
 impl Identify for Identities {
@@ -45,11 +47,21 @@ impl Identify for Identities {
         let bits_per_s = self.logs.get(mount).map_or(0, |live| live.with_log(MountLog::bitrate_bits_per_s));
         u32::try_from(bits_per_s / 8).unwrap_or(u32::MAX)
     }
+
+    fn burst_ms(&self, mount: &MountName) -> u16 {
+        let catalog = self.raft.catalog();
+        let buffer = self.logs.get(mount).map(|live| live.player_buffer(catalog.mounts.get(mount).map(|it| &**it)));
+        buffer.map_or(0, |buffer| buffer.min.as_millis().try_into().unwrap_or(u16::MAX))
+    }
 }
 
 pub(super) fn start(ctx: &Context) {
-    let identities =
-        Identities { anonymizer: ctx.access.anonymizer(), access: ctx.access.clone(), logs: ctx.logs.clone() };
+    let identities = Identities {
+        anonymizer: ctx.access.anonymizer(),
+        access: ctx.access.clone(),
+        logs: ctx.logs.clone(),
+        raft: ctx.raft.clone(),
+    };
     ctx.reporter.history.identify_with(identities);
     ctx.supervisor.supervise("history keys", ctx.clone(), |ctx, stop| {
         Box::pin(async move {

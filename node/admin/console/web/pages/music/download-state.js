@@ -3,10 +3,16 @@
 import { formatDuration } from "../../lib/format.js";
 
 /** @type {Record<string, [string, import("../../lib/ui.js").Tone]>} */
-const STATES = { waiting: ["No file yet", "warn"], fresh: ["Fresh", "ok"], stale: ["Too old to play", "bad"] };
+const STATES = {
+  waiting: ["No file yet", "warn"],
+  fresh: ["Fresh", "ok"],
+  failing: ["Not updated", "warn"],
+  stale: ["Too old to play", "bad"],
+};
 
 /** @param {Api.DownloadInfo} download */
-export const stateOf = ({ state }) => STATES[state] ?? [state, "neutral"];
+export const stateOf = ({ state, error }) =>
+  STATES[error && state === "fresh" ? "failing" : state] ?? [state, "neutral"];
 
 /**
  * The age of the file, and how much longer it may play. Empty until a file has arrived.

@@ -42,7 +42,7 @@ export function roleFields(settings) {
   choice.addEventListener("change", show);
   show();
   const hint =
-    "Inserts are jingles, spots or news. They keep the previous track's title, and are not in royalty reports.";
+    "Inserts are jingles, spots or news. Only those that are music show their titles, and are in royalty reports.";
   return {
     elements: [h("div", { class: "fields" }, field("The tracks are", choice, { hint }), groups), timed, songs],
     /** @param {import("../../lib/form.js").Values} values */

@@ -7,7 +7,7 @@ import { keyText } from "../../lib/words.js";
 /** @typedef {(key: string) => string | undefined} Labels */
 
 /** Bookkeeping that a person does not set. */
-const INTERNAL_KEYS = ["kicked_epoch", "logins_from", "set_ms", "id"];
+const INTERNAL_KEYS = ["kicked_epoch", "dismissed_ms", "logins_from", "set_ms", "id"];
 /** The stored keys that no table of settings names. */
 const LABELS = new Map([
   ["djs", "DJ"],

@@ -11,7 +11,16 @@ import { toast } from "../../lib/toast.js";
 import { badge, button, card, facts, notice } from "../../lib/ui.js";
 import { addServer, drain, putInService, removeServer } from "./actions.js";
 import { loadCell } from "./load.js";
-import { copiesText, dataName, faultTolerance, isUnknown, isUnreachable, progressOf, roleText, stateBadge } from "./wording.js";
+import {
+  copiesText,
+  dataName,
+  faultTolerance,
+  isUnknown,
+  isUnreachable,
+  progressOf,
+  roleText,
+  stateBadge,
+} from "./wording.js";
 
 /** @typedef {Api.Node & {removal: Api.OperationState | undefined, isOnly: boolean}} Row */
 

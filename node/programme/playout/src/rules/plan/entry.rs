@@ -75,7 +75,8 @@ impl<'a> Planner<'a> {
         let of_request = self.lists.default_playlist().filter(|_| !is_file);
         let playlist = list.map(|(_, playlist)| playlist).or(of_request).unwrap_or(&default);
         let cover = autoradio_library::cover_path(id, track);
-        let mut title = match is_insert {
+        let is_song_insert = is_insert && playlist.inserts_are_songs.unwrap_or_else(|| track.is_song());
+        let mut title = match is_insert && !is_song_insert {
             true => last.map(|last| last.title.clone()).unwrap_or_default(),
             false if cover.is_empty() => track.tags.to_title(""),
             false => track.tags.to_title(&format!("{}{cover}", self.inputs.base_url)),
@@ -101,6 +102,7 @@ impl<'a> Planner<'a> {
             clock: clock.cloned(),
             due_ms,
             is_jingle: is_insert,
+            is_song_insert,
             title,
             insert_title: is_insert.then(|| track.tags.to_title("")),
             start,

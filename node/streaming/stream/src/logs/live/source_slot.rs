@@ -35,7 +35,9 @@ pub struct SourceState {
     pub idle: Duration,
     /// How long the source has had this epoch.
     pub held_for: Duration,
-    /// Whether the audio has been silent for longer than the mount's `--silence-after`.
+    /// Whether the audio has been silent for longer than the mount allows.
+    pub is_silent: bool,
+    /// Whether other audio must therefore replace it.
     pub is_dead_air: bool,
 }
 
@@ -69,6 +71,7 @@ struct Source {
     /// When the source last sent data, on the mount's clock that excludes pauses of this process.
     last_byte: Duration,
     epoch_began: Duration,
+    is_silent: bool,
     is_dead_air: bool,
     control: SourceControl,
 }
@@ -80,6 +83,7 @@ impl Source {
             priority: self.control.priority,
             idle: now.saturating_sub(self.last_byte),
             held_for: now.saturating_sub(self.epoch_began),
+            is_silent: self.is_silent,
             is_dead_air: self.is_dead_air,
         }
     }
@@ -91,6 +95,8 @@ struct Waiter {
     dj: String,
     /// The cluster time before which the source may not go on air, or 0.
     start_ms: u64,
+    /// Whether it must make a sound before it may go on air.
+    is_silent: bool,
 }
 
 /// A mount's local source, and the sources that wait for its slot.
@@ -178,10 +184,16 @@ impl SourceSlot {
         !self.waiting_sources.lock().expect(UNPOISONED).is_empty()
     }
 
-    /// The DJs among the waiting sources.
+    /// The DJs among the waiting sources. The music does not stop for one who is silent, so those are left out.
     pub fn waiting_djs(&self) -> BTreeSet<String> {
         let dj_of = |waiter: &Waiter| (!waiter.dj.is_empty()).then(|| waiter.dj.clone());
-        self.waiting_sources.lock().expect(UNPOISONED).iter().filter_map(dj_of).collect()
+        self.waiting_sources
+            .lock()
+            .expect(UNPOISONED)
+            .iter()
+            .filter(|waiter| !waiter.is_silent)
+            .filter_map(dj_of)
+            .collect()
     }
 
     /// The cluster time before which none of the waiting sources may go on air, or 0.
@@ -242,8 +254,14 @@ impl SourceHandle {
             return None;
         }
         let now = live.slot.clock.now();
-        *source =
-            Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, control: control.clone() });
+        *source = Some(Source {
+            epoch: 0,
+            last_byte: now,
+            epoch_began: now,
+            is_silent: false,
+            is_dead_air: false,
+            control: control.clone(),
+        });
         Some(Self { live: live.clone() })
     }
 
@@ -272,8 +290,8 @@ impl SourceHandle {
     }
 
     /// Records whether the audio has been silent for longer than the mount's `--silence-after`.
-    pub fn set_dead_air(&self, is_dead_air: bool) {
-        self.change(|s| s.is_dead_air = is_dead_air);
+    pub fn set_silent(&self, is_silent: bool, is_dead_air: bool) {
+        self.change(|s| (s.is_silent, s.is_dead_air) = (is_silent, is_dead_air));
     }
 
     /// Records the audio format that the parser detected.
@@ -305,7 +323,7 @@ pub struct WaitingSource {
 impl WaitingSource {
     /// Counts a waiting source of the mount until the guard is dropped. `dj` is empty for a source that is no DJ.
     pub fn new(live: &Arc<LiveMount>, dj: &str) -> Self {
-        let waiter = Waiter { dj: dj.to_owned(), start_ms: 0 };
+        let waiter = Waiter { dj: dj.to_owned(), start_ms: 0, is_silent: false };
         live.slot.waiting_sources.lock().expect(UNPOISONED).push(waiter.clone());
         Self { live: live.clone(), waiter }
     }
@@ -313,10 +331,20 @@ impl WaitingSource {
     /// Records the cluster time before which the source may not go on air. 0 means that it may at any time.
     pub fn set_start(&mut self, start_ms: u64) {
         if start_ms != self.waiter.start_ms {
-            let waiter = Waiter { start_ms, ..self.waiter.clone() };
-            self.live.slot.replace_waiter(&self.waiter, Some(waiter.clone()));
-            self.waiter = waiter;
+            self.replace(Waiter { start_ms, ..self.waiter.clone() });
         }
+    }
+
+    /// Records whether the source must make a sound before it may go on air.
+    pub fn set_silent(&mut self, is_silent: bool) {
+        if is_silent != self.waiter.is_silent {
+            self.replace(Waiter { is_silent, ..self.waiter.clone() });
+        }
+    }
+
+    fn replace(&mut self, waiter: Waiter) {
+        self.live.slot.replace_waiter(&self.waiter, Some(waiter.clone()));
+        self.waiter = waiter;
     }
 }
 

@@ -95,6 +95,11 @@ impl Conversion {
         self.source.content_type()
     }
 
+    /// The source's newest codec headers.
+    pub(super) fn header(&self) -> Option<&Cut> {
+        self.source.header()
+    }
+
     pub(super) fn set_source(&mut self, source: FormatTracker) {
         self.source = source;
     }

@@ -21,6 +21,9 @@ use tokio_util::sync::CancellationToken;
 use super::{EndReason, Pump, Standby, dj_priority, read_interval::read_at};
 use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
 
+/// A source that begins with less silence goes on air with all its audio. The start of a longer one is dropped.
+const OPENING_SILENCE_MAX: Duration = Duration::from_secs(1);
+
 impl Pump {
     /// Pumps until the source ends or must be disconnected, and returns the reason.
     pub async fn run(
@@ -82,11 +85,10 @@ impl Pump {
         let has_queued =
             self.intake.is_holding() || self.output.regulator().is_waiting() || self.conversion.has_pending();
         // No event announces the end of a DJ's slot, or a frozen source.
-        let is_watched = !self.origin.dj.is_empty() || self.health.is_enabled();
-        match (has_queued, is_watched) {
+        match (has_queued, self.origin.dj.is_empty()) {
             (true, _) => CHECK_INTERVAL,
-            (false, true) => REVIEW_INTERVAL / 2,
-            (false, false) => Duration::MAX,
+            (false, false) => REVIEW_INTERVAL / 2,
+            (false, true) => self.health.check_interval(),
         }
     }
 
@@ -162,7 +164,11 @@ impl Pump {
     fn apply_settings(&mut self, catalog: &Catalog) {
         self.health.check(catalog, self.intake.idle(self.now()), self.schedule.is_early());
         if let Some(writer) = self.output.writer() {
-            writer.handle().set_dead_air(self.health.is_dead_air());
+            writer.handle().set_silent(self.health.is_silent(), self.health.is_dead_air());
+        }
+        let is_silent = self.awaited_sound().is_some_and(|silence| silence >= OPENING_SILENCE_MAX);
+        if let Some(standby) = &mut self.standby {
+            standby.set_silent(is_silent);
         }
         let now_ms = self.ctx().clock.now_ms();
         let mount = catalog.mounts.get(self.live.name()).filter(|_| self.origin.rules().stays_connected);
@@ -258,6 +264,11 @@ impl Pump {
         self.standby = Some(Standby::new(&self.live, &self.origin.dj, next_attempt));
     }
 
+    /// For a DJ who must make a sound before they replace other audio: how long they have been silent.
+    fn awaited_sound(&self) -> Option<Duration> {
+        self.health.awaited_sound().filter(|_| !self.origin.dj.is_empty())
+    }
+
     fn is_mount_flowing(&self) -> bool {
         let frame = self.ctx().player_buffer(&self.live).frame;
         self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_WITHIN + frame)
@@ -348,6 +359,12 @@ impl Pump {
         let view = ctx.view.now();
         // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
         if self.health.is_dead_air() && present.is_some() {
+            return;
+        }
+        if let Some(silence) = self.awaited_sound().filter(|_| present.is_some()) {
+            if silence >= OPENING_SILENCE_MAX {
+                self.output.regulator().cover();
+            }
             return;
         }
         let is_suspect = present.is_some_and(|claim| is_holder_suspect(&view, name, claim));

@@ -76,6 +76,7 @@ impl Pump {
         } else {
             pump.conversion.set_source(FormatTracker::new(&pump.origin.content_type, header));
         }
+        pump.health.feed(pump.conversion.content_type(), Vec::from_iter(pump.conversion.header().cloned()).as_slice());
         let catalog = pump.ctx().raft.catalog();
         // The source was kicked during the handover. Stop it here, because the kick would not apply to a new epoch.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {

@@ -22,6 +22,10 @@ impl Standby {
         self.waiting.set_start(start_ms);
     }
 
+    pub(super) fn set_silent(&mut self, is_silent: bool) {
+        self.waiting.set_silent(is_silent);
+    }
+
     pub(super) fn is_due(&self, now: Duration) -> bool {
         now >= self.next_attempt
     }

@@ -7,25 +7,25 @@ mod rules;
 
 use std::time::Duration;
 
-use autoradio_events::history::PartGuard;
+use autoradio_events::history::{Observer, PartGuard};
 use autoradio_machine::MountName;
 use autoradio_placement::nodes::eligibility::is_alive;
 use autoradio_runtime::aligned;
+use autoradio_stream::Context;
 use autoradio_timetable::time_zone;
 use tokio::task::spawn_blocking;
 
 use self::rules::OrderBook;
-use crate::context::Context;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) fn start(ctx: &Context) {
-    ctx.supervisor.supervise("orders of inserts", ctx.clone(), |ctx, stop| {
+pub(super) fn start(ctx: &Context, history: &Observer) {
+    ctx.supervisor.supervise("orders of inserts", (ctx.clone(), history.clone()), |(ctx, history), stop| {
         Box::pin(async move {
             let mut recorder = Recorder::default();
             while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
                 if ctx.clock.is_settled() {
-                    stop.run_until_cancelled(recorder.poll(ctx)).await;
+                    stop.run_until_cancelled(recorder.poll(ctx, history)).await;
                 }
             }
         })
@@ -41,7 +41,7 @@ struct Recorder {
 }
 
 impl Recorder {
-    async fn poll(&mut self, ctx: &Context) {
+    async fn poll(&mut self, ctx: &Context, history: &Observer) {
         let zone = match time_zone(&ctx.raft.settings().zone()).await {
             Ok(zone) => zone,
             Err(error) => {
@@ -53,7 +53,7 @@ impl Recorder {
             }
         };
         self.lacks_zone = false;
-        let (history, catalog, view) = (&ctx.reporter.history, ctx.raft.catalog(), ctx.view.now());
+        let (catalog, view) = (ctx.raft.catalog(), ctx.view.now());
         self.book.advance(&catalog, &zone, ctx.clock.now_ms());
         if let Some(mount) = self.book.first_mount().filter(|_| self.watch.is_none()) {
             self.watch = Some(history.watch_orders(mount));

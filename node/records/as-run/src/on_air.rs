@@ -10,10 +10,10 @@ use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{EpochKind, EpochSource, FrameKind, MountLog, Position};
 use autoradio_placement::deadline::millis;
 use autoradio_runtime::aligned;
+use autoradio_stream::Context;
 use autoradio_text::{Title, redact, sanitize};
 
 use super::inserts::{InsertTracker, Stretch};
-use crate::context::Context;
 
 /// How often the logs are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ const SEGMENTS_PER_POLL_MAX: usize = 10;
 /// The title and the source of some audio.
 #[derive(Default, PartialEq)]
 struct Content {
-    /// It has no insert, because an insert does not end a play.
+    /// It has no insert. The as-run log takes an insert's time out of the play.
     title: Title,
     /// The title's play id, if every node can read records that have one.
     play_id: Option<u64>,
@@ -150,15 +150,15 @@ fn end(part: Option<PartGuard>, end_ms: u64) {
     }
 }
 
-pub(super) fn start(ctx: &Context) {
-    ctx.supervisor.supervise("play log", ctx.clone(), |ctx, stop| {
+pub(super) fn start(ctx: &Context, history: &Observer) {
+    ctx.supervisor.supervise("play log", (ctx.clone(), history.clone()), |(ctx, history), stop| {
         Box::pin(async move {
-            let (mut trackers, mut previous_ms) = (BTreeMap::new(), ctx.reporter.history.now_ms());
+            let (mut trackers, mut previous_ms) = (BTreeMap::new(), history.now_ms());
             while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
                 let time = &ctx.clock;
-                ctx.reporter.history.set_clock(time.now_ms());
+                history.set_clock(time.now_ms());
                 if time.is_settled() {
-                    previous_ms = poll_logs(ctx, &mut trackers, previous_ms);
+                    previous_ms = poll_logs(ctx, history, &mut trackers, previous_ms);
                 }
             }
         })
@@ -166,8 +166,8 @@ pub(super) fn start(ctx: &Context) {
 }
 
 /// Updates the tracker of each mount that has a log on this node. Returns the time of the poll.
-fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
-    let (history, catalog) = (&ctx.reporter.history, ctx.raft.catalog());
+fn poll_logs(ctx: &Context, history: &Observer, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
+    let catalog = ctx.raft.catalog();
     let now_ms = history.now_ms();
     trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
     for live in ctx.logs.all() {
@@ -178,8 +178,10 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         }
         let describe = |title: Title, source: &EpochSource| {
             let is_own = source.node == Some(ctx.raft.node_id());
-            // Other sources only pass playout's titles on, and not at their exact times.
-            let insert = title.insert().filter(|_| source.kind == EpochKind::Playout);
+            // Transcoders and fallbacks pass playout's titles on.
+            let passes_inserts =
+                matches!(source.kind, EpochKind::Playout | EpochKind::Transcoder | EpochKind::Fallback);
+            let insert = title.insert().filter(|_| passes_inserts);
             let content = Content {
                 play_id: title.play_id(),
                 title: title.without_insert(),
