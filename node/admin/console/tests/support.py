@@ -29,7 +29,7 @@ REMOTE_ADDRESS = "192.0.2.1"
 DESKTOP = {"width": 1280, "height": 800}
 PHONE = {"width": 390, "height": 844}
 CHROMIUM_FLAGS = ["--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream", "--no-proxy-server"]
-CHROMIUM_FLAGS += ["--autoplay-policy=no-user-gesture-required", "--disable-gpu"]
+CHROMIUM_FLAGS += ["--autoplay-policy=document-user-activation-required", "--disable-gpu"]
 JSON = {"Content-Type": "application/json"}
 # Text that runs a script, or adds an element, if a page treats it as HTML.
 MARKUP = '<img src=x onerror="window.injected=1"><b>&amp;'

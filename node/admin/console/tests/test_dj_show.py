@@ -275,7 +275,7 @@ class OwnFilesTest(ShowTest):
         self.assertTrue(all(2 < length_s < 6 for length_s in lengths_s), lengths_s)
         self.assertIn("From this browser", page.locator(".dj-status").inner_text())
 
-    def test_reload_keeps_the_tracks_of_the_library_that_have_not_played(self) -> None:
+    def test_reload_keeps_the_tracks_and_files_that_have_not_played(self) -> None:
         for name in ("first", "second", "third"):
             file = self.tone(f"{name}.flac", name, 20, artist="Oscar", title=name)
             self.cluster.add_track(file.name, file.read_bytes(), self.cluster.log_in())
@@ -287,10 +287,27 @@ class OwnFilesTest(ShowTest):
         press(page, "Play")
         expect(coming_up(page)).to_have_count(3)
         page.reload()
-        expect(coming_up(page)).to_have_text([re.compile("^third"), re.compile("^second")])
+        expect(coming_up(page)).to_have_text([re.compile("^third"), re.compile("^second"), re.compile("^Own")])
         go_on_air(page)
         press(page, "Play")
         self.assertEqual(self.wait_for_titles("/reload", ["third"])[0]["artist"], "Oscar")
+        press(page, "Play now: Al - Own")
+        self.assertEqual(self.wait_for_titles("/reload", ["third", "Own"])[1]["artist"], "Al")
+
+    def test_list_plays_on_where_each_media_element_needs_a_gesture(self) -> None:
+        """This is the policy of iPhones and iPads."""
+        flags = [*support.CHROMIUM_FLAGS, "--autoplay-policy=user-gesture-required"]
+        self.browser = self.browser.browser_type.launch(executable_path=shutil.which("chromium"), args=flags)
+        self.addCleanup(self.browser.close)
+        page = self.log_in("/tablet")
+        # More tracks than the page has media elements.
+        titles = [f"Part {number}" for number in range(10)]
+        self.add_files(page, *[self.tone(f"Al - {title}.wav", "own", 3) for title in titles])
+        expect(coming_up(page)).to_have_count(len(titles))
+        go_on_air(page)
+        press(page, "Play")
+        # Playwright's calls count as gestures, so only the play log is read from here on.
+        support.eventually("the last track", lambda: titles[-1] in str(self.plays("/tablet")), timeout_s=60)
 
     def test_tags_are_read_and_the_list_is_edited_by_keyboard(self) -> None:
         page, kinds = self.log_in("/keys"), ["mp3", "flac", "ogg", "opus", "m4a", "wav"]

@@ -16,19 +16,21 @@ function close(audio) {
 }
 
 /**
+ * @param {HTMLAudioElement} audio
  * @param {Blob} file
- * @returns {Promise<HTMLAudioElement>}
  */
-async function open(file) {
-  const audio = new Audio(URL.createObjectURL(file));
+async function open(audio, file) {
+  const settled = new AbortController();
   let timer = 0;
+  audio.src = URL.createObjectURL(file);
   const isOpen = await new Promise(resolve => {
-    audio.addEventListener("loadedmetadata", () => resolve(true));
-    audio.addEventListener("error", () => resolve(false));
+    audio.addEventListener("loadedmetadata", () => resolve(true), { signal: settled.signal });
+    audio.addEventListener("error", () => resolve(false), { signal: settled.signal });
     timer = window.setTimeout(resolve, OPEN_TIMEOUT_MS, false);
   });
+  settled.abort();
   clearTimeout(timer);
-  if (isOpen) return audio;
+  if (isOpen) return;
   close(audio);
   throw new Unplayable("this browser cannot play the file; use MP3, AAC, Ogg, FLAC or WAV");
 }
@@ -38,7 +40,8 @@ async function open(file) {
  * @param {Blob} file
  */
 export async function fileLengthMs(file) {
-  const audio = await open(file);
+  const audio = new Audio();
+  await open(audio, file);
   const lengthMs = audio.duration * 1000;
   close(audio);
   return lengthMs;
@@ -47,8 +50,9 @@ export async function fileLengthMs(file) {
 export class Deck {
   /** Why the file stopped before its end, or "". */
   problem = "";
+  #output;
   #audio;
-  #source;
+  #closed = new AbortController();
   #gain;
   /** The audio clock's time at which a fade ends. */
   #fadedAtS = Infinity;
@@ -59,22 +63,27 @@ export class Deck {
    * @param {import("./entries.js").Levels} levels
    */
   static async load(mixer, file, { start_ms, gain_db }) {
-    const audio = await open(file);
-    audio.currentTime = start_ms / 1000;
-    return new Deck(mixer, audio, gain_db);
+    const output = mixer.outputs.take();
+    await open(output.audio, file).catch(error => {
+      output.isTaken = false;
+      throw error;
+    });
+    output.audio.currentTime = start_ms / 1000;
+    return new Deck(mixer, output, gain_db);
   }
 
   /**
    * @param {import("./mixer.js").Mixer} mixer
-   * @param {HTMLAudioElement} audio
+   * @param {import("./outputs.js").Output} output
    * @param {number} gainDb
    */
-  constructor({ context, music }, audio, gainDb) {
-    this.#audio = audio;
-    this.#source = new MediaElementAudioSourceNode(context, { mediaElement: audio });
+  constructor({ context, music }, output, gainDb) {
+    this.#output = output;
+    this.#audio = output.audio;
     this.#gain = new GainNode(context, { gain: gainOf(gainDb) });
-    this.#source.connect(this.#gain).connect(music);
-    audio.addEventListener("error", () => (this.problem = "the file is damaged, or was moved"));
+    output.source.connect(this.#gain).connect(music);
+    const onError = () => (this.problem = "the file is damaged, or was moved");
+    output.audio.addEventListener("error", onError, { signal: this.#closed.signal });
   }
 
   get positionMs() {
@@ -108,8 +117,12 @@ export class Deck {
   }
 
   close() {
-    this.#source.disconnect();
+    // Another deck may have the element by now.
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort();
+    this.#output.source.disconnect();
     this.#gain.disconnect();
     close(this.#audio);
+    this.#output.isTaken = false;
   }
 }

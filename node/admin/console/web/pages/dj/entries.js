@@ -7,6 +7,7 @@ import { Deck, Unplayable, fileLengthMs } from "./deck.js";
 import { measure } from "./file-levels.js";
 import { readTags } from "./file-tags.js";
 import { Entry } from "./running-order.js";
+import { saveFile, savedFile } from "./saved-files.js";
 
 /** @typedef {import("../music/cues.js").Cues & {gain_db: number}} Levels */
 /** @typedef {import("./mixer.js").Mixer} Mixer */
@@ -62,17 +63,37 @@ async function measureFile(file, lengthMs) {
   return measure(channels, audio.sampleRate);
 }
 
+/** @type {(lengthMs: number) => Levels} */
+const wholeFile = lengthMs => ({ start_ms: 0, segue_ms: lengthMs, end_ms: lengthMs, gain_db: 0 });
+
+/**
+ * @param {Mixer} mixer
+ * @param {File | undefined} file
+ */
+async function loadFile(mixer, file) {
+  if (!file) throw new Unplayable("the browser has not kept this file; add it again");
+  const lengthMs = await fileLengthMs(file);
+  const levels = (await measureFile(file, lengthMs)) ?? wholeFile(lengthMs);
+  return { deck: await Deck.load(mixer, file, levels), levels };
+}
+
 /**
  * Rejects if the browser cannot play the file.
  * @param {Mixer} mixer
  * @param {File} file
  */
 export async function fileEntry(mixer, file) {
-  const lengthMs = await fileLengthMs(file);
-  const whole = { start_ms: 0, segue_ms: lengthMs, end_ms: lengthMs, gain_db: 0 };
-  const load = async () => {
-    const levels = (await measureFile(file, lengthMs)) ?? whole;
-    return { deck: await Deck.load(mixer, file, levels), levels };
-  };
-  return new Entry(await readTags(file), whole, () => load().catch(failure));
+  const levels = wholeFile(await fileLengthMs(file));
+  const entry = new Entry(await readTags(file), levels, () => loadFile(mixer, file).catch(failure));
+  return Object.assign(entry, { fileId: saveFile(file) });
+}
+
+/**
+ * A file that the DJ added before a reload.
+ * @param {Mixer} mixer
+ * @param {Pick<Entry, "fileId" | "tags" | "levels">} saved
+ */
+export function savedFileEntry(mixer, { fileId, tags, levels }) {
+  const load = async () => loadFile(mixer, await savedFile(fileId));
+  return Object.assign(new Entry(tags, levels, () => load().catch(failure)), { fileId });
 }

@@ -1,5 +1,7 @@
 // Mixes the music and the microphone into the stream that goes on air. The headphones get only the music.
 
+import { Outputs } from "./outputs.js";
+
 /** A hidden tab's timers run once a second or less, so the audio clock makes the ticks that start the next track. */
 const TICK_S = 0.05;
 /** About 85 ms, which is longer than the interval between two readings, so that no peak is missed. */
@@ -33,6 +35,7 @@ export const newAnalyser = context => new AnalyserNode(context, { fftSize: ANALY
 /** Fires `tick` while the audio runs, and `change` when the DJ starts or stops talking, or the audio is interrupted. */
 export class Mixer extends EventTarget {
   context = new AudioContext();
+  outputs = new Outputs(this.context);
   /** The input for tracks. */
   music = new GainNode(this.context);
   /** The input for the microphone. */
@@ -58,7 +61,7 @@ export class Mixer extends EventTarget {
     limiter.connect(trim).connect(this.#analyser).connect(this.#output);
     this.music.connect(this.#headphones).connect(context.destination);
     // After a call or a locked screen, a browser may leave the audio suspended. Some resume it only during a tap.
-    const resume = () => this.#isWanted && this.wake();
+    const resume = () => this.#isWanted && this.#resume();
     for (const event of ["click", "keydown", "visibilitychange"]) document.addEventListener(event, resume, { signal });
     const onStateChange = () => {
       resume();
@@ -90,8 +93,8 @@ export class Mixer extends EventTarget {
   /** Starts the audio. Browsers allow that only during a click or a key press. */
   wake() {
     this.#isWanted = true;
-    // `isInterrupted` reports a refusal.
-    if (this.context.state !== "running") this.context.resume().catch(() => {});
+    this.#resume();
+    this.outputs.unlock();
   }
 
   /** @param {boolean} isTalking */
@@ -115,6 +118,11 @@ export class Mixer extends EventTarget {
     tone.connect(new GainNode(this.context, { gain: gainOf(BEEP.db) })).connect(this.context.destination);
     tone.start();
     tone.stop(this.context.currentTime + BEEP.seconds);
+  }
+
+  #resume() {
+    // `isInterrupted` reports a refusal.
+    if (this.context.state !== "running") this.context.resume().catch(() => {});
   }
 
   #duck() {

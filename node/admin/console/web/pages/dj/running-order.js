@@ -17,6 +17,8 @@ const END_FADE_MS = 20;
 export class Entry {
   /** Its track in the library, or "" for a file on the DJ's computer. */
   trackId = "";
+  /** The id of the DJ's file in the browser's storage. */
+  fileId = 0;
   /** Why the last attempt to load it failed, or "". */
   problem = "";
   /** Whether it will not be tried again. */
