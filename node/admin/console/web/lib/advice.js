@@ -3,6 +3,7 @@
 import { ApiError, errorText } from "./api.js";
 import { h } from "./dom.js";
 import { manualLink } from "./manual.js";
+import { plainWords, withoutCommands } from "./messages.js";
 import { mountHref } from "./page.js";
 import { isDj, isLoggedIn } from "./session.js";
 
@@ -109,7 +110,7 @@ function adviceView(advice) {
 
 /** @param {Api.Message} message */
 export function messageView({ reason, advice }) {
-  return advice ? h("span", {}, errorText(reason), " ", adviceView(advice)) : reason;
+  return advice ? h("span", {}, errorText(plainWords(reason)), " ", adviceView(advice)) : plainWords(reason);
 }
 
 /**
@@ -117,6 +118,8 @@ export function messageView({ reason, advice }) {
  * @param {unknown} error
  */
 export function errorView(error) {
-  const advice = error instanceof ApiError && error.advice;
-  return advice ? messageView({ reason: error.message, advice }) : errorText(error);
+  if (!(error instanceof ApiError)) return errorText(error);
+  // A person who cannot log in needs the command.
+  const reason = isLoggedIn() ? withoutCommands(error.message) : error.message;
+  return error.advice ? messageView({ reason, advice: error.advice }) : errorText(plainWords(reason));
 }

@@ -1,8 +1,9 @@
 // Forms and their fields.
 
 import { errorView } from "./advice.js";
-import { ApiError, errorText, isAbort } from "./api.js";
+import { ApiError, isAbort } from "./api.js";
 import { fill, h, uniqueId } from "./dom.js";
+import { plainWords } from "./messages.js";
 import { notice, whileBusy } from "./ui.js";
 import { withLabel } from "./words.js";
 
@@ -10,7 +11,7 @@ import { withLabel } from "./words.js";
 /** @typedef {import("./dom.js").Attributes} Attributes */
 /** @typedef {Record<string, string>} Values A checkbox is "on" or absent. */
 
-/** @typedef {{control: Element | null, message: string}} Mistake The message names its field. */
+/** @typedef {{control: Element | null, message: string, view?: Child}} Mistake The message names its field. `view` is the message with links. */
 
 /** The mistakes in a form. The form lists them, and shows each at its field. */
 export class InvalidFields extends Error {
@@ -152,10 +153,10 @@ function brokenConstraints(element) {
 function markFields(element, mistakes) {
   for (const old of element.querySelectorAll(".field-error")) old.remove();
   for (const control of element.querySelectorAll("[aria-invalid]")) control.removeAttribute("aria-invalid");
-  for (const { control, message } of mistakes) {
+  for (const { control, message, view } of mistakes) {
     control?.setAttribute("aria-invalid", "true");
     (control?.closest("fieldset.field") ?? control?.closest(".field"))?.append(
-      h("p", { class: "field-error" }, message),
+      h("p", { class: "field-error" }, view ?? message),
     );
     control?.closest("details")?.setAttribute("open", "");
   }
@@ -163,23 +164,37 @@ function markFields(element, mistakes) {
 }
 
 /**
+ * The labels of the fields, by the names that a node may use for them.
+ * @param {HTMLFormElement} element
+ */
+function fieldLabels(element) {
+  /** @type {Map<string, string>} */
+  const labels = new Map();
+  for (const { control, textContent } of element.querySelectorAll("label")) {
+    const names = [control?.getAttribute("name"), control?.closest("[data-field]")?.getAttribute("data-field")];
+    for (const name of names) if (name) labels.set(name, `“${textContent}”`);
+  }
+  return labels;
+}
+
+/**
  * The control of the field that the node has rejected. It is named like that field, or has the name in `data-field`.
- * The error's message gets the control's label.
+ * The error's message gets the labels of the fields that it names.
  * @param {HTMLFormElement} element
  * @param {unknown} error
  * @returns {Mistake[]}
  */
 function rejectedField(element, error) {
-  if (!(error instanceof ApiError && error.field)) return [];
-  const name = CSS.escape(error.field);
+  if (!(error instanceof ApiError)) return [];
+  const name = CSS.escape(error.field ?? "");
   /** @type {HTMLInputElement | null} */
-  const control = element.querySelector(
-    `[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`,
-  );
-  if (!control) return [];
-  const label = control.labels?.[0]?.textContent;
-  if (label) withLabel(error, [error.field, control.name], label);
-  return [{ control, message: errorText(error) }];
+  const control = name
+    ? element.querySelector(`[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`)
+    : null;
+  const label = control?.labels?.[0]?.textContent;
+  if (label) withLabel(error, [error.field ?? "", control.name], label);
+  error.message = plainWords(error.message, fieldLabels(element));
+  return control ? [{ control, message: error.message, view: errorView(error) }] : [];
 }
 
 /** @param {unknown} error */
@@ -253,8 +268,13 @@ export function form({ submit, onSubmit, actions, danger, guard = true }, ...chi
       if (isAbort(error)) return;
       const mistakes = error instanceof InvalidFields ? error.mistakes : rejectedField(element, error);
       fill(errors, errorNotice(error));
-      errors.scrollIntoView({ block: "nearest" });
       markFields(element, mistakes);
+      // A single mistake is shown only at its field. Screen readers still get the alert.
+      const atField = mistakes.length === 1 ? element.querySelector(".field-error") : null;
+      const isShownAtField = Boolean(atField?.getClientRects().length);
+      errors.classList.toggle("visually-hidden", isShownAtField);
+      if (isShownAtField) atField?.scrollIntoView({ block: "center" });
+      else errors.scrollIntoView({ block: "nearest" });
     });
   });
   return element;

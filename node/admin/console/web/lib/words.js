@@ -23,8 +23,11 @@ export function priorityText(priority) {
  * @param {string} label
  */
 export function withLabel(error, keys, label) {
-  const [, subject = "", word, rest] = /^(\w+ "[^"]*": )?([\w-]+)([ :].*)$/s.exec(error.message) ?? [];
-  if (keys.includes(word)) error.message = subject + label + rest;
+  // A key of one word, followed by its rejected value, looks like an item with its name.
+  for (const pattern of [/^(\w+ "[^"]*": )([\w-]+)([ :].*)$/s, /^()([\w-]+)([ :].*)$/s]) {
+    const [, subject, word, rest] = pattern.exec(error.message) ?? [];
+    if (keys.includes(word)) return Object.assign(error, { message: subject + label + rest });
+  }
   return error;
 }
 

@@ -3,6 +3,7 @@
 import { errorText } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
 import { icon } from "../../lib/icons.js";
+import { plainWords } from "../../lib/messages.js";
 import { button, card, notice, showError } from "../../lib/ui.js";
 import { trackName } from "../parts/tracks.js";
 import { inputs } from "./inputs.js";
@@ -160,7 +161,7 @@ export class Studio extends EventTarget {
 
   #notices() {
     const [{ state, problem, isCongested, silence }, order] = [this.#broadcast, this.#order];
-    const [reason, isConnected] = [errorText(problem), state === "waiting" || state === "on_air"];
+    const [reason, isConnected] = [errorText(plainWords(problem)), state === "waiting" || state === "on_air"];
     const isEnding = order.isPlaying && !order.hasNext && order.trackLeftMs < LAST_TRACK_WARNING_MS;
     return [
       problem && state === "off" && notice("bad", h("strong", {}, "You are not on air. "), reason),

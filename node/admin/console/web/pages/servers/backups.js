@@ -4,7 +4,7 @@ import { api, apiPath, errorText } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
 import { field, input, select, showFields } from "../../lib/form.js";
-import { formatDateTime } from "../../lib/format.js";
+import { formatDateTime, formatTime } from "../../lib/format.js";
 import { isOwner } from "../../lib/session.js";
 import { clusterStatus } from "../../lib/status.js";
 import { button, card, emptyState, facts, notice } from "../../lib/ui.js";
@@ -16,6 +16,7 @@ const REFRESH_MS = 2000;
 /** @type {string} */
 const PLACE_SETTING = "backup";
 const S3 = "s3://";
+const NIGHTLY_HOUR_UTC = 2;
 
 /** @param {Record<string, string>} settings */
 function placeFields(settings) {
@@ -165,7 +166,7 @@ export async function backupsTab(page) {
       place
         ? facts([
             ["Place", place],
-            ["Schedule", "Every night at 02:00 UTC"],
+            ["Schedule", `Every day at ${formatTime(new Date().setUTCHours(NIGHTLY_HOUR_UTC, 0))}`],
             ["Last backup", backupText(last)],
           ])
         : emptyState({
