@@ -111,6 +111,12 @@ class Table {
     this.#draw();
   }
 
+  /** @param {Row} row */
+  latest(row) {
+    const { key } = this.#options;
+    return this.#rows.find(other => key(other) === key(row)) ?? row;
+  }
+
   /**
    * @param {Column<Row> | undefined} column
    * @param {boolean} isDescending
@@ -214,12 +220,17 @@ class Table {
 }
 
 /**
- * The table appears with the first call of `update`. A cell whose content is unchanged keeps its event listeners.
+ * The table appears with the first call of `update`. A cell whose content is unchanged keeps its event listeners,
+ * so a button that opens a form must get its row from `latest`.
  * @template Row
  * @param {TableOptions<Row>} options
- * @returns {{element: HTMLElement, update: (rows: Row[], order?: string) => void}}
+ * @returns {{element: HTMLElement, update: (rows: Row[], order?: string) => void, latest: (row: Row) => Row}}
  */
 export function table(options) {
   const instance = new Table(options);
-  return { element: instance.element, update: (rows, order) => instance.update(rows, order) };
+  return {
+    element: instance.element,
+    update: (rows, order) => instance.update(rows, order),
+    latest: row => instance.latest(row),
+  };
 }

@@ -107,7 +107,7 @@ export default async function render(page) {
   const refresh = async () => aliases.update(await api.all("aliases", { signal: page.signal }));
   /** @param {Api.AliasInfo} [alias] */
   const edit = async alias => {
-    const saved = await aliasDialog(alias);
+    const saved = await aliasDialog(alias && aliases.latest(alias));
     if (!saved) return;
     toast(`Saved ${saved.address}${saved.problem && `, but it does not work: ${saved.problem}`}.`);
     await refresh();
@@ -124,7 +124,7 @@ export default async function render(page) {
     toast(`Deleted ${address}.`);
     await refresh();
   };
-  /** @type {{element: HTMLElement, update: (rows: Api.AliasInfo[]) => void}} */
+  /** @type {ReturnType<typeof table<Api.AliasInfo>>} */
   const aliases = table({
     label: "Aliases",
     key: alias => alias.address,

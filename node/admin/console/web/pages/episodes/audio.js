@@ -50,7 +50,7 @@ export function audioPlayer(path, { label, autoplay, untrimmed, range }) {
 
 /**
  * @typedef {(chunk: Blob, options: {query: {name: string, bytes: number, key: string, offset: number}, signal: AbortSignal}) => Promise<Api.UploadShowAudioReply>} PostChunk
- * @typedef {(values: import("../../lib/form.js").Values, send: (post: PostChunk) => Promise<Api.UploadShowAudioReply>) => Promise<Api.UploadShowAudioReply>} Submit
+ * @typedef {(values: import("../../lib/form.js").Values, send: (post: PostChunk) => Promise<Api.UploadShowAudioReply>, closed: AbortSignal) => Promise<Api.UploadShowAudioReply>} Submit
  */
 
 /**
@@ -90,7 +90,7 @@ export async function uploadDialog({ title, text, done }, submit, fields) {
   };
   const status = h("div", {}, bar, state);
   const dialog = formDialog(
-    { title, submit: "Upload", onSubmit: values => submit(values, send) },
+    { title, submit: "Upload", onSubmit: values => submit(values, send, closed.signal) },
     h("p", {}, text),
     field("File", chooser, {
       hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes.",

@@ -15,12 +15,12 @@ import { tracksName } from "./track-actions.js";
 
 /**
  * @param {string[]} mounts The mounts that the user may change.
- * @param {{isImport: boolean, mount?: string}} options An import suggests a new playlist, and may replace an old one.
+ * @param {{isImport: boolean, mount?: string}} options An import may replace a playlist's tracks.
  */
 export async function targetFields(mounts, { isImport, mount }) {
   const playlists = (await api.all("playlists")).filter(playlist => canManage(playlist) && !isClock(playlist));
   const names = playlists.map(playlist => playlist.name);
-  const choice = select("playlist", [["", "A new playlist"], ...names], isImport ? "" : names[0]);
+  const choice = select("playlist", [["", "A new playlist"], ...names]);
   const nameInput = input("name", { required: true });
   const created = h(
     "fieldset",

@@ -1,6 +1,6 @@
 // The tab "Playlists".
 
-import { api, apiPath } from "../../lib/api.js";
+import { api, apiPath, mountPath } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, select } from "../../lib/form.js";
@@ -11,6 +11,7 @@ import { toast } from "../../lib/toast.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
 import {
   canManage,
+  parseEntry,
   playlistDetails,
   playlistHref,
   playlistTimes,
@@ -24,11 +25,31 @@ import { importPlaylist } from "./playlist-import.js";
 const REFRESH_MS = 10_000;
 
 /**
+ * The playlist's weight on each of these mounts that has it.
+ * @param {string} name
+ * @param {string[]} mounts
+ */
+async function weightsOf(name, mounts) {
+  const playing = (await api.get(apiPath("playlists", name))).mounts.filter(mount => mounts.includes(mount));
+  const stored = await Promise.all(playing.map(mount => api.get(mountPath(mount))));
+  const weightOn = (/** @type {Api.MountInfo} */ { settings }) =>
+    settings?.playlist.map(parseEntry).find(entry => entry.name === name)?.weight;
+  return new Map(stored.map(mount => [mount.name, weightOn(mount)]));
+}
+
+/**
  * @param {string} name
  * @param {string[]} mounts
  */
 async function putOnMount(name, mounts) {
   if (mounts.length === 0) throw new Error("There is no mount that can play this playlist. Create a mount first.");
+  const weights = await weightsOf(name, mounts);
+  const [choice, weighting] = [select("mount", mounts), weightField(1)];
+  // The attribute is only the default, so a weight that the user has typed stays.
+  const showWeight = () =>
+    weighting.querySelector("input")?.setAttribute("value", String(weights.get(choice.value) ?? 1));
+  choice.addEventListener("change", showWeight);
+  showWeight();
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = async ({ mount, weight }) => {
     await setWeight(mount, name, Number(weight));
@@ -36,8 +57,8 @@ async function putOnMount(name, mounts) {
   };
   await formDialog(
     { title: `Put ${name} on a mount`, submit: "Put on mount", onSubmit },
-    field("Mount", select("mount", mounts)),
-    weightField(1),
+    field("Mount", choice),
+    weighting,
   );
 }
 

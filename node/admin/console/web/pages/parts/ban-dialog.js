@@ -27,7 +27,8 @@ export async function banDialog(suggested = { network: "", user_agent: "" }) {
   ]);
   const target = input("target", { required: true, value: suggested.network, spellcheck: "false" });
   kind.addEventListener("change", () => {
-    target.value = kind.value === "network" ? suggested.network : suggested.user_agent;
+    const isTyped = target.value && ![suggested.network, suggested.user_agent].includes(target.value);
+    if (!isTyped) target.value = kind.value === "network" ? suggested.network : suggested.user_agent;
   });
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = async ({ hours, reason }) => {

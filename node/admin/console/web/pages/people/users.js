@@ -71,7 +71,8 @@ async function editUser({ name, roles, prefixes }, refresh) {
   });
   const options = { title: `Change the role of ${name}`, submit: "Save role", onSubmit };
   const note = h("p", { class: "muted" }, "The API tokens and signed links that the new role could not make will end.");
-  if (await formDialog(options, roleFields(roles[0], first, more), note)) await refresh();
+  const present = h("p", {}, "The new role replaces: ", roleBadges(roles, prefixes));
+  if (await formDialog(options, present, roleFields(roles[0], first, more), note)) await refresh();
 }
 
 /** @param {Api.GrantInfo} grant */
@@ -199,7 +200,7 @@ function usersTable(refresh) {
         h(
           "div",
           { class: "row" },
-          button("Edit", () => editUser({ name, password, ...user }, refresh), {
+          button("Edit", () => editUser(users.latest({ name, password, ...user }), refresh), {
             small: true,
             icon: "edit",
             ariaLabel: `Edit the role of ${name}`,
@@ -234,13 +235,14 @@ function usersTable(refresh) {
     text: "Your login link worked only once. With an account, you can log in again at any time.",
     action: button("Create your account", createOwnAccount),
   });
-  return table({
+  const users = table({
     label: "Users",
     columns,
     key: user => user.name,
     search: user => [user.name, ...user.roles, ...user.prefixes].join(" "),
     empty,
   });
+  return users;
 }
 
 /** @param {import("../../lib/page.js").Page} page */

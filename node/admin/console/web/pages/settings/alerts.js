@@ -13,6 +13,8 @@ import { REFRESH_MS, deliveryCell, testButton } from "./deliveries.js";
 /** @typedef {import("./deliveries.js").Refresh} Refresh */
 
 const DEFAULT_EVERY_S = 60;
+/** Longer than a node waits for the receiver, so that the node's own explanation arrives first. */
+const TEST_TIMEOUT_MS = 45_000;
 
 /** @param {Api.AlertInfo} alert */
 const receiver = ({ to, url }) => to.join(", ") || url;
@@ -98,10 +100,10 @@ export async function alertsTab({ signal, every }) {
       cell: alert => [
         testButton(
           `Test the alert to ${receiver(alert)}`,
-          () => api.post(apiPath("alerts", alert.id, "test")),
+          () => api.post(apiPath("alerts", alert.id, "test"), undefined, { timeoutMs: TEST_TIMEOUT_MS }),
           refresh,
         ),
-        button("Edit", () => editAlert(alert, refresh), {
+        button("Edit", () => editAlert(alerts.latest(alert), refresh), {
           small: true,
           icon: "edit",
           ariaLabel: `Edit the alert to ${receiver(alert)}`,

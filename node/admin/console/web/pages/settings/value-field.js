@@ -3,6 +3,7 @@
 import { api } from "../../lib/api.js";
 import { field, input, select } from "../../lib/form.js";
 import { mountChoice } from "../../lib/mount-picker.js";
+import { zoneChoices } from "../../lib/time-zones.js";
 import { coverField } from "../parts/cover-field.js";
 
 /** The colour that the picker shows while none is set. */
@@ -26,14 +27,13 @@ const EXAMPLES = new Map([
  * @param {Api.ClusterSetting} setting
  * @returns {Promise<string[][] | null>}
  */
-async function choicesFor({ name, kind }) {
+async function choicesFor({ name, kind, value }) {
   if (kind === "boolean")
     return [
       ["true", "On"],
       ["false", "Off"],
     ];
-  if (name === "timezone")
-    return ["UTC", ...Intl.supportedValuesOf("timeZone")].map(zone => [zone, zone.replaceAll("_", " ")]);
+  if (name === "timezone") return zoneChoices(value);
   return kind === "mount" ? [["", "Automatic"], ...(await api.all("mounts")).map(mountChoice)] : null;
 }
 
@@ -59,7 +59,7 @@ export async function valueField(setting, label) {
   const { name, value, secret } = setting;
   const choices = await choicesFor(setting);
   if (choices) {
-    // Browsers list only one name of each time zone, and a mount may have been deleted.
+    // A mount may have been deleted.
     const unlisted = choices.some(choice => choice[0] === value) ? [] : [value];
     return field(label, select("value", [...unlisted, ...choices], value));
   }
