@@ -117,8 +117,8 @@ class People(support.BrowserTest):
         self.assertEqual([self.logs_in(name, first), self.logs_in(name, second)], [False, True])
 
         page.goto(link)
-        choose(first)
-        expect(page.get_by_role("alert")).to_contain_text("already used")
+        expect(page.get_by_role("alert").first).to_contain_text("already used")
+        expect(page.get_by_label("New password")).to_have_count(0)
 
     def test_radioctl_invites_sets_passwords_and_resets_a_dj(self) -> None:
         cluster, password = self.cluster, "tulip lantern gravel"

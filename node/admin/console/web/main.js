@@ -58,14 +58,11 @@ async function logOut() {
 
 /** @param {{secret: string, user: string}} invitation */
 async function showInvitation(invitation) {
-  // Nobody must type a password on a connection on which the node refuses logins.
-  const error = await api.get("session").then(
-    () => undefined,
-    failure => failure,
-  );
-  showLogin(
-    error instanceof ApiError && error.status === 403 ? refusalPage(errorText(error)) : invitationPage(invitation),
-  );
+  // No node accepts an empty password, so this only checks the invitation, and that the connection allows logins.
+  const error = await api.post("session", { invitation: invitation.secret, password: "" }).catch(failure => failure);
+  const status = error instanceof ApiError ? error.status : 0;
+  if (status === 403) showLogin(refusalPage(errorText(error)));
+  else showLogin(status === 401 ? loginPage(errorText(error)) : invitationPage(invitation));
 }
 
 /** Logs in with the secret in the address, or else with the cookie. */

@@ -1,7 +1,7 @@
 // The recordings of a mount, one day at a time.
 
 import { errorView } from "../lib/advice.js";
-import { api, errorText, isAbort, mountPath } from "../lib/api.js";
+import { ApiError, api, errorText, isAbort, mountPath } from "../lib/api.js";
 import { fill, h } from "../lib/dom.js";
 import { field, input } from "../lib/form.js";
 import { addDays, formatDate, formatDuration, fromLocalInput, timeZone, toLocalInput } from "../lib/format.js";
@@ -10,6 +10,7 @@ import { mountHref } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
 import { button, card, emptyState, linkButton, notice, pageHeader } from "../lib/ui.js";
 import { dayView, storedRanges } from "./recordings/day.js";
+import { recordedShows } from "./recordings/shows.js";
 
 const REFRESH_MS = 10_000;
 
@@ -45,6 +46,21 @@ function nothingStored(mount, { spans, keep_s: keepS, warnings }, showDate) {
   return [warnings.map(text => notice("warn", errorText(text))), card(null, emptyState({ icon: "disc", ...content }))];
 }
 
+/**
+ * What was on air, which names the shows. The recording can be played without it.
+ * @param {string} mount
+ * @param {import("./recordings/player.js").Range} day
+ * @param {AbortSignal} signal
+ */
+async function airedEntries(mount, day, signal) {
+  try {
+    return (await api.get(mountPath(mount, "timeline"), { query: day, signal })).entries;
+  } catch (error) {
+    if (error instanceof ApiError) return [];
+    throw error;
+  }
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const mounts = await api.all("mounts", { signal: page.signal });
@@ -73,7 +89,8 @@ export default async function render(page) {
     /** @type {ReturnType<typeof dayView> | undefined} */
     let view;
     const load = async () => {
-      const listing = await list(day);
+      const [stored, entries] = await Promise.all([list(day), airedEntries(mount, day, signal)]);
+      const listing = { ...stored, shows: recordedShows(stored, entries) };
       if (view) return view.update(listing);
       if (storedRanges(listing, day).length === 0) return;
       view = dayView(mount, day, listing, signal);

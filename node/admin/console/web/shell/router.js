@@ -1,6 +1,7 @@
 // Shows the page that the address names.
 
 import { errorView } from "../lib/advice.js";
+import { ApiError } from "../lib/api.js";
 import { failOver } from "../lib/connection.js";
 import { closeDialogs } from "../lib/dialog.js";
 import { fill, h } from "../lib/dom.js";
@@ -19,6 +20,7 @@ import { helpSection, parseRoute } from "./routes.js";
 /** The previous page stays for this long, so that a fast page replaces it without flicker. */
 const PREVIOUS_PAGE_MS = 150;
 const LOAD_TIMEOUT_MS = 15_000;
+const RETRY_MS = 5000;
 
 /** @type {Map<string, Promise<unknown>>} */
 const stylesheets = new Map();
@@ -65,6 +67,21 @@ function messagePage(title, text, action = linkButton("Go to the first page", "#
 }
 
 /**
+ * Shows a page again by itself, unless its failure would only repeat.
+ * @param {Page} page
+ * @param {unknown} error
+ */
+function retryLater(page, error) {
+  if (error instanceof ApiError && (error.status === 0 || error.status >= 500)) page.every(RETRY_MS, page.reload);
+  if (!(error instanceof LoadError) || error.cause instanceof SyntaxError) return;
+  page.every(RETRY_MS, async () => {
+    // Without a server, a reload would replace the console with the browser's error page.
+    const response = await fetch(import.meta.url, { cache: "no-store", signal: page.signal }).catch(() => undefined);
+    if (response?.ok && !holdReason({ unloads: true })) location.reload();
+  });
+}
+
+/**
  * @param {Route | undefined} route
  * @param {Page} page
  */
@@ -82,6 +99,7 @@ async function render(route, page) {
       icon: "refresh",
     });
     fill(page.root, messagePage("This page could not be shown", errorView(error), retry));
+    retryLater(page, error);
   }
 }
 

@@ -31,6 +31,13 @@ const KINDS = {
 export const kindOf = ({ kind }) => KINDS[kind] ?? [kind || "Track", "neutral"];
 
 /**
+ * Every track of the library has a title, so a pin or a request without one has lost its track.
+ * @template {{title: string}} Entry
+ * @param {Entry} entry
+ */
+export const namedIfDeleted = entry => (entry.title ? entry : { ...entry, title: "Deleted track" });
+
+/**
  * The songs that people can reorder. Other entries keep their rules and times.
  * @template {{kind: string}} Entry
  * @param {Entry[]} upcoming

@@ -9,7 +9,7 @@ import { table } from "../../lib/table.js";
 import { announce } from "../../lib/toast.js";
 import { badge, button, card, emptyState, notice, showError } from "../../lib/ui.js";
 import { pickTracks, trackLabel, trackName } from "../parts/tracks.js";
-import { kindOf, movableEntries, planMove } from "./entries.js";
+import { kindOf, movableEntries, namedIfDeleted, planMove } from "./entries.js";
 import { LiveQueue } from "./live-queue.js";
 import { pinTimeText, pinTrack } from "./pins.js";
 import { countdownText } from "./studio-rules.js";
@@ -215,8 +215,8 @@ export function queueCard(view, studioQueue) {
     const { current, upcoming } = queue.reply;
     const entries = current && !studioQueue ? [current, ...upcoming] : upcoming;
     list.update(entries.map(entry => ({ ...entry, isCurrent: entry === current })));
-    pins.update(queue.reply.pins);
-    listenerRequests.update(queue.reply.listener_requests);
+    pins.update(queue.reply.pins.map(namedIfDeleted));
+    listenerRequests.update(queue.reply.listener_requests.map(namedIfDeleted));
   });
   return element;
 }

@@ -5,7 +5,7 @@ import { h } from "../../lib/dom.js";
 import { formatDateTime } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState } from "../../lib/ui.js";
-import { changeText, describeChange } from "../parts/changes.js";
+import { changeText, describeChange, withBinOutcomes } from "../parts/changes.js";
 import { changedValues } from "./audit-values.js";
 
 /** @param {import("./audit-values.js").Row} row */
@@ -63,7 +63,7 @@ export async function auditTab({ signal }) {
     }),
   });
   // The log is not polled, because new entries would move the one that is being read.
-  const refresh = async () => entries.update(await api.all("audit", { signal }));
+  const refresh = async () => entries.update(withBinOutcomes(await api.all("audit", { signal })));
   await refresh();
   entries.element.classList.add("people-audit");
   const description =

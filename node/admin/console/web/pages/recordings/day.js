@@ -9,16 +9,19 @@ import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { button, card, notice } from "../../lib/ui.js";
 import { Player } from "./player.js";
+import { rangeText, showName } from "./shows.js";
 import { Timeline, formatSecond } from "./timeline.js";
 
 /** @typedef {import("./player.js").Range} Range */
+/** @typedef {import("./shows.js").Show} Show */
+/** @typedef {Omit<Api.ListRecordingsReply, "shows"> & {shows: Show[]}} Listing */
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
 /**
  * Cuts spans to the day, and joins those that differ only in the nodes that store them.
- * @param {Api.ListRecordingsReply} listing
+ * @param {Pick<Listing, "spans" | "gaps">} listing
  * @param {Range} day
  */
 export function storedRanges({ spans, gaps }, day) {
@@ -78,15 +81,13 @@ function downloadCard(mount, stored) {
 /**
  * @param {string} mount
  * @param {Player | null} player Null if the user may not hear the audio.
- * @param {(fromMs: number) => Api.RecordedShow | undefined} find Returns the latest state of a show, which grows while it is on air.
+ * @param {(fromMs: number) => Show | undefined} find Returns the latest state of a show, which grows while it is on air.
  */
 function showTable(mount, player, find) {
-  /** @param {Api.RecordedShow} show */
-  const name = show => show.dj || "Station's own source";
-  /** @param {Api.RecordedShow} show */
+  /** @param {Show} show */
   const actions = show => {
     const latest = () => find(show.from_ms) ?? show;
-    const label = `${name(show)} at ${formatTime(show.from_ms)}`;
+    const label = `${showName(show)} at ${formatTime(show.from_ms)}`;
     return h(
       "div",
       { class: "row" },
@@ -102,22 +103,22 @@ function showTable(mount, player, find) {
       }),
     );
   };
-  /** @type {import("../../lib/table.js").Column<Api.RecordedShow>[]} */
+  /** @type {import("../../lib/table.js").Column<Show>[]} */
   const columns = [
-    { label: "Show", wide: true, cell: show => h("strong", {}, name(show)) },
-    { label: "Time", cell: show => `${formatTime(show.from_ms)}–${formatTime(show.until_ms)}` },
+    { label: "Show", wide: true, cell: show => h("strong", {}, showName(show)) },
+    { label: "Time", cell: rangeText },
     { label: "Recorded", numeric: true, cell: show => formatDuration(show.recorded_ms) },
   ];
   if (player) columns.push({ label: "", actions: true, cell: actions });
-  return table({ label: "Shows", columns, key: show => `${show.from_ms} ${show.dj}`, search: name });
+  return table({ label: "Shows", columns, key: show => `${show.from_ms} ${show.dj}`, search: showName });
 }
 
 /**
  * @param {string} mount
  * @param {Range} day
- * @param {Api.ListRecordingsReply} first Has audio within `day`.
+ * @param {Listing} first Has audio within `day`.
  * @param {AbortSignal} signal
- * @returns {{element: HTMLElement, update: (listing: Api.ListRecordingsReply) => void}}
+ * @returns {{element: HTMLElement, update: (listing: Listing) => void}}
  */
 export function dayView(mount, day, first, signal) {
   let listing = first;
@@ -156,7 +157,7 @@ export function dayView(mount, day, first, signal) {
     patch(toggle, icon(player.isPlaying ? "stop" : "play"), player.isPlaying ? "Stop" : "Play");
   }
 
-  /** @param {Api.ListRecordingsReply} latest */
+  /** @param {Listing} latest */
   function update(latest) {
     const spans = storedRanges(latest, day);
     if (spans.length === 0) return;
@@ -168,10 +169,7 @@ export function dayView(mount, day, first, signal) {
     showCard.hidden = daysShows.length === 0;
     const gaps = spans.length > 1 ? `, with ${plural(spans.length - 1, "gap")}` : "";
     const storedMs = spans.reduce((total, span) => total + span.until_ms - span.from_ms, 0);
-    setText(
-      summary,
-      `${formatDuration(storedMs)} stored from ${formatTime(period.from_ms)} to ${formatTime(period.until_ms)}${gaps}`,
-    );
+    setText(summary, `${formatDuration(storedMs)} stored, ${rangeText(period)}${gaps}`);
     patch(
       warnings,
       latest.warnings.length > 0 &&

@@ -71,7 +71,7 @@ export class Timeline {
   /**
    * @param {Range} period
    * @param {Range[]} spans
-   * @param {Api.RecordedShow[]} shows
+   * @param {import("./shows.js").Show[]} shows
    */
   update(period, spans, shows) {
     Object.assign(this.#slider, { min: period.from_ms, max: period.until_ms });
@@ -87,7 +87,7 @@ export class Timeline {
     patch(
       this.#track,
       spans.map(span => bar("recordings-span", span)),
-      shows.filter(show => show.dj).map(show => bar("recordings-show", show, show.dj)),
+      shows.filter(show => show.name || show.dj).map(show => bar("recordings-show", show, show.name || show.dj)),
     );
     patch(
       this.#axis,

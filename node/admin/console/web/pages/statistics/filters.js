@@ -30,7 +30,7 @@ export function incomplete(coverage) {
 
 /**
  * A toolbar, followed by the results for its selection.
- * @param {Context} context
+ * @param {Omit<Context, "mounts"> & {mounts: {name: string, stream_name?: string}[]}} context
  * @param {{mount: string, all?: string, fields?: HTMLElement[]}} options The initial mount, the label of the choice of all
  *   mounts, and the view's own filters.
  * @param {(selection: Selection) => Promise<import("../../lib/dom.js").Child>} load

@@ -1,6 +1,6 @@
 // The titles that a mount has played.
 
-import { api, mountPath } from "../../lib/api.js";
+import { ApiError, api, mountPath } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { formatDateTime, formatDuration, formatNumber, plural } from "../../lib/format.js";
 import { noMounts } from "../../lib/mount-picker.js";
@@ -10,6 +10,7 @@ import { filtered, incomplete } from "./filters.js";
 
 /** The largest page of the API, which holds about three days of songs. */
 const PLAYS_MAX = 1000;
+const YEAR_MS = 366 * 86_400_000;
 
 /** @param {import("./filters.js").Selection} selection */
 async function load({ mount, fromMs, untilMs, signal }) {
@@ -53,10 +54,33 @@ async function load({ mount, fromMs, untilMs, signal }) {
   return [incomplete(coverage), card({ title: "Play log", description, actions }, list.element)];
 }
 
+/**
+ * The deleted mounts that are in the bin, or had listeners in the last year. Their play logs remain.
+ * @param {import("./filters.js").Context} context
+ */
+async function deletedMounts({ mounts, signal }) {
+  /** Not every role may read these lists. @param {unknown} error */
+  const none = error => {
+    if (error instanceof ApiError) return undefined;
+    throw error;
+  };
+  const [bin, stats] = await Promise.all([
+    api.all("bin", { signal }).catch(none),
+    api.get("stats", { query: { by: "mount", from_ms: Date.now() - YEAR_MS }, signal }).catch(none),
+  ]);
+  const names = new Set([
+    ...(bin ?? []).filter(item => item.kind === "mount").map(item => item.name),
+    ...(stats?.rows ?? []).map(row => row.key),
+  ]);
+  for (const { name } of mounts) names.delete(name);
+  return [...names].sort().map(name => ({ name, stream_name: "Deleted" }));
+}
+
 /** @param {import("./filters.js").Context} context */
 export async function playsView(context) {
-  const mount = context.query.get("mount") || context.mounts[0]?.name;
+  const mounts = [...context.mounts, ...(await deletedMounts(context))];
+  const mount = context.query.get("mount") || mounts[0]?.name;
   return mount
-    ? filtered(context, { mount }, load)
+    ? filtered({ ...context, mounts }, { mount }, load)
     : noMounts("The play log lists the titles that a mount has played.");
 }
