@@ -7,6 +7,8 @@ import { localizeTimes } from "./times.js";
 
 const POLL_INTERVAL_MS = 1_000 * Number(document.body.dataset.pollS ?? 10);
 const TIMEOUT_MS = 8_000;
+/** A mount has no source for a moment while one replaces another. */
+const HANDOVER_MS = 2_000;
 const MESSAGE_MS = 4_000;
 const DEFAULT_COVER = "/static/public/cover.png";
 /** The server puts the messages into the page, in the listener's language. */
@@ -89,11 +91,16 @@ function update(shown, fresh) {
   for (const child of children.slice(freshChildren.length)) child.remove();
 }
 
+/** @param {Element} page */
+const offAirCount = page => page.querySelectorAll(".badge:not(.on, .live)").length;
+
 /**
  * Fetches and shows the page at `url`. Returns its title, or null if it was not shown.
  * @param {URL} url
+ * @param {{confirmsOffAir?: boolean}} [options] Whether a mount that has gone off air is checked once more.
+ * @returns {Promise<string | null>}
  */
-async function load(url) {
+async function load(url, { confirmsOffAir } = {}) {
   pendingRequest?.abort();
   const request = (pendingRequest = new AbortController());
   const timer = setTimeout(() => request.abort(), TIMEOUT_MS);
@@ -102,6 +109,10 @@ async function load(url) {
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     const [shown, fresh] = [document.getElementById("page"), page.getElementById("page")];
     if (!shown || !fresh) throw new Error(`unexpected response with status ${response.status}`);
+    if (confirmsOffAir && offAirCount(fresh) > offAirCount(shown)) {
+      await new Promise(resolve => setTimeout(resolve, HANDOVER_MS));
+      return request === pendingRequest ? await load(url) : null;
+    }
     // The stream is gone. Do not play another one in its place.
     if (response.status === 404 && !shown.querySelector(".notice")) player()?.stop();
     prepare(page);
@@ -127,7 +138,8 @@ function withCurrentMount(url) {
 }
 
 async function refresh() {
-  if (!document.hidden && !pendingRequest) await load(withCurrentMount(new URL(location.href)));
+  if (!document.hidden && !pendingRequest)
+    await load(withCurrentMount(new URL(location.href)), { confirmsOffAir: true });
 }
 
 /** @param {URL} url @param {boolean} isNew Whether to add an entry to the browser's history. */
