@@ -80,11 +80,13 @@ impl<'a> ListenAgain<'a> {
 
     fn show(&self, show: &Show, url: &str, words: &Words) -> Html {
         let label = fill(&words.link_for, &[("label", &words.podcast_feed), ("name", &show.name)]);
+        // The episodes of a show that is only a podcast are not listed here.
+        let has_link = self.selected.is_none() && show.publishing.listen_again;
         html! {
             li {
                 (self.cover(show))
                 div.text {
-                    h3 dir="auto" { @if self.selected.is_some() { (show.name) } @else { a href=(url) { (show.name) } } }
+                    h3 dir="auto" { @if has_link { a href=(url) { (show.name) } } @else { (show.name) } }
                     @if self.selected.is_some() { p.muted.lines dir="auto" { (show.description) } }
                     @if let Some(feed) = autoradio_podcast::feed_path(self.source.mount, show) {
                         a.feed href=(feed) aria-label=(label) { (words.podcast_feed) }
