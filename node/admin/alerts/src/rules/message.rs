@@ -86,8 +86,7 @@ impl Message {
             (Phase::Firing, headline(*condition, &names), lines)
         } else {
             let lasted = duration::show(Duration::from_secs(facts.now_ms.saturating_sub(incident.since_ms) / 1_000));
-            let mut lines =
-                vec![format!("It began on {since}, {lasted} ago."), hearing, "This needs no further action.".into()];
+            let mut lines = vec![format!("It began on {since}, {lasted} ago."), hearing];
             lines.extend(
                 (incident.stage == Stage::Undelivered).then(|| "The first message could not be delivered.".into()),
             );

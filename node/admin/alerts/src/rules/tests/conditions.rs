@@ -159,6 +159,8 @@ fn drained_node_may_be_down_and_a_removed_node_is_not_back() {
     assert_eq!(cluster.run(60), ["Server host3 is down"]);
     cluster.example.view.catalog.members.remove(&3);
     assert_eq!(cluster.run(60), ["Resolved: host3 has been removed"]);
+    // Other trouble may go on, so the message ends with what listeners hear, and gives no all-clear.
+    assert!(cluster.last().text.lines().next_back().unwrap().starts_with("Listeners hear"));
 }
 
 #[test]
