@@ -37,13 +37,13 @@ impl Step {
     }
 }
 
-/// Parses an address as people paste it: also as a whole URL, with escapes, or with a slash at its end.
+/// Parses an address as people paste it: also as a whole URL with any query, with escapes, or with a slash at its end.
 pub(crate) fn parse_address(text: &str) -> Result<Address, InvalidValue> {
     let parse = || {
         let text = match Url::parse(text.trim()) {
             Ok(url) if matches!(url.scheme(), "http" | "https") => {
                 let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
-                format!("{port}{}{}", url.path(), if url.query().is_some() { "?" } else { "" })
+                format!("{port}{}", url.path())
             }
             _ => text.trim().to_owned(),
         };

@@ -32,13 +32,14 @@ fn address_may_be_pasted_as_a_url() {
         (" http://user:secret@radio.test:8010/radio.mp3 ", ":8010/radio.mp3"),
         ("https://radio.test:443/public/jazz/", "/public/jazz"),
         ("http://radio.test:8005", ":8005/"),
+        ("http://radio.test/listen?sid=2", "/listen"),
         (":8005/", ":8005/"),
         ("/My%20Radio", "/My Radio"),
         ("/", "/"),
     ] {
         assert_eq!(parse_address(text).unwrap().to_string(), expected);
     }
-    for bad in ["http://radio.test/listen?sid=2", "/100%", "/%ff", "/a%0ab", "radio.test:8000/a", "/%2e%2e/admin"] {
+    for bad in ["/listen?sid=2", "/100%", "/%ff", "/a%0ab", "radio.test:8000/a", "/%2e%2e/admin"] {
         assert_eq!(parse_address(bad).unwrap_err().field(), Some("address"), "{bad}");
     }
 }
