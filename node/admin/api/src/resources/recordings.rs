@@ -139,7 +139,7 @@ pub(crate) async fn audio_file(
         || u128::from(query.until_ms - query.from_ms) > Download::DURATION_MAX.as_millis()
     {
         let hours = Download::DURATION_MAX.as_secs() / 3_600;
-        return Err(Problem::invalid(format!("until_ms must be after from_ms, by at most {hours} hours")));
+        return Err(Problem::invalid(format!("the end must be after the start, by at most {hours} hours")));
     }
     let built = in_time(async {
         // The extent is read first, so that a file never holds less audio than the extent under which it is kept.
