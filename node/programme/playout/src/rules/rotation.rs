@@ -157,8 +157,8 @@ impl Rotation {
         if !is_deferring {
             self.close_window();
         }
-        self.added(circumstances, false)
-            .or_else(|| self.counted_insert(circumstances))
+        self.counted_insert(circumstances)
+            .or_else(|| self.added(circumstances, false))
             .or_else(|| self.rotate(circumstances, songs))
     }
 

@@ -76,6 +76,14 @@ fn other_inserts_do_not_count_as_songs() {
 }
 
 #[test]
+fn added_tracks_do_not_delay_an_insert_that_is_due() {
+    let mut station = station(100).with("a", insert(InsertRule::EverySongs(2)));
+    station.edit(&[7, 8, 5], &[]);
+    station.play(300, 5);
+    assert_eq!(station.order(), [7, 8, 20, 5]);
+}
+
+#[test]
 fn break_plays_as_one_block_and_leaves_out_what_has_ended() {
     let spots = Playlist { insert: Some(InsertRule::AtMinute(31)), ..clock("a,b,b,ended,a") };
     let mut station = station(100).with("break", spots).with("c", insert(InsertRule::AtMinute(32)));
