@@ -45,6 +45,8 @@ pub(crate) enum BuildError {
 struct Logged {
     plays: Vec<(Range<u64>, String)>,
     silent_ms: u64,
+    /// The time that had sound, or may have had.
+    audible_ms: u64,
     /// The periods in which the show's DJs were on air.
     dj_sessions: Vec<Range<u64>>,
 }
@@ -81,7 +83,7 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
         }
         logged => logged?,
     };
-    if recorded_ms.saturating_sub(logged.silent_ms) < PRESENT_MS_MIN {
+    if recorded_ms.saturating_sub(logged.silent_ms).max(logged.audible_ms) < PRESENT_MS_MIN {
         tracing::info!(%mount, show = show.name, "the broadcast was silent, and gets no episode");
         return Ok(());
     }
@@ -104,7 +106,10 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
         Ok::<_, BuildError>((stored, positions))
     };
     let ((untrimmed, format, _), positions) = context.library.run_task(task, work).await?;
+    // The show forgets a move after some weeks, so the title with the new date is stored.
+    let is_moved = show.times.changes.contains_key(&key.regular_start);
     let episode = Episode {
+        title: if is_moved { Episode::default().title_in(show, key) } else { String::new() },
         aired_ms: pending.aired_ms(),
         available_ms: ctx.guard.time().now_ms,
         is_withdrawn: is_fallback || lack.is_some(),
@@ -132,7 +137,7 @@ async fn recorded(context: &Context, pending: &Pending, filter: SourceFilter<'_>
 }
 
 async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> {
-    let (Range { start, end }, mut plays, mut silent_ms) = (pending.aired_ms(), Vec::new(), 0);
+    let (Range { start, end }, mut plays, mut silent_ms, mut audible_ms) = (pending.aired_ms(), Vec::new(), 0, 0);
     let request = PlaysRequest {
         mount: pending.mount.to_string(),
         from_ms: start.saturating_sub(SONG_MS_MAX),
@@ -143,6 +148,9 @@ async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> 
     while let Some(reply) = replies.try_next().await? {
         for item in reply.plays {
             let period = item.start_ms..item.start_ms + item.length_ms;
+            if !matches!(item.kind.as_str(), "silence" | "off_air") {
+                audible_ms += pending.overlap_ms(&period);
+            }
             match item.kind.as_str() {
                 "silence" => silent_ms += pending.overlap_ms(&period),
                 // A node of the previous release lists only songs, and without their kind.
@@ -153,7 +161,12 @@ async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> 
     }
     let sessions = context.history.source_sessions(&pending.mount, start, end).await?.sessions;
     let own = sessions.iter().filter(|session| pending.show.has_dj(&session.dj));
-    Ok(Logged { plays, silent_ms, dj_sessions: own.map(|session| session.start_ms..session.end_ms).collect() })
+    Ok(Logged {
+        plays,
+        silent_ms,
+        audible_ms,
+        dj_sessions: own.map(|session| session.start_ms..session.end_ms).collect(),
+    })
 }
 
 /// Joins the recordings of all parts in one file.

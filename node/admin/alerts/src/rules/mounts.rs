@@ -171,7 +171,11 @@ fn inherit_outages(view: &ClusterView, states: &mut BTreeMap<MountName, MountSta
         };
         let input = inputs(view, name).find(is_out);
         let has_stand_in = view.catalog.origins.get(name).is_some_and(|claim| claim.origin.is_stand_in());
-        let Some((input, state)) = input.zip(states.get_mut(name)) else { continue };
+        let silent_for_ms = inputs(view, name).find_map(|input| states.get(input)?.silent_for_ms);
+        let Some(state) = states.get_mut(name) else { continue };
+        // Its listeners have heard the input's silence, even if playlists cover that by now.
+        state.silent_for_ms = state.silent_for_ms.or(silent_for_ms.filter(|_| !has_stand_in));
+        let Some(input) = input else { continue };
         state.kind = match state.kind {
             NoteKind::Idle => NoteKind::Outage,
             NoteKind::OnAir if !has_stand_in => NoteKind::SilentSource,

@@ -2,7 +2,7 @@
 //!
 //! While there is sound, only the last packets of every few seconds are decoded. After two silent samples in a row,
 //! every packet since the last sound is decoded, until there is sound again. A pause in speech is thus never taken for
-//! a longer silence. Once the silence has reached its limit, samples suffice again.
+//! a longer silence. Once the silence has reached its limit, samples suffice again, unless other audio waits for the sound.
 
 use std::{sync::Arc, time::Duration};
 
@@ -41,12 +41,23 @@ pub struct SilenceWatch {
     skipped: Vec<Bytes>,
     since_sample: Duration,
     has_frames: bool,
+    /// Whether a silence is decoded beyond its limit, so that the first sound ends it.
+    pub is_awaited: bool,
 }
 
 impl Default for SilenceWatch {
     fn default() -> Self {
-        let (audio, video, decoder, skipped, since_sample, has_frames) = Default::default();
-        Self { audio, video, decoder, state: State::Silent(Duration::ZERO), skipped, since_sample, has_frames }
+        let (audio, video, decoder, skipped, since_sample, has_frames, is_awaited) = Default::default();
+        Self {
+            audio,
+            video,
+            decoder,
+            state: State::Silent(Duration::ZERO),
+            skipped,
+            since_sample,
+            has_frames,
+            is_awaited,
+        }
     }
 }
 
@@ -79,6 +90,12 @@ impl SilenceWatch {
         }
     }
 
+    /// Forgets the silence, because frames are being left out.
+    pub fn pause(&mut self) {
+        self.state = State::Audible;
+        self.skipped.clear();
+    }
+
     /// How long the stream has been silent. `None` while it has sound, or if it cannot be decoded.
     #[must_use]
     pub fn silence(&self) -> Option<Duration> {
@@ -101,7 +118,7 @@ impl SilenceWatch {
         }
         let Some((_, Some(decoder))) = &mut self.decoder else { return };
         match self.state {
-            State::Silent(before) if before < limit => {
+            State::Silent(before) if before < limit || self.is_awaited => {
                 let length = decoder.silence(&packet);
                 self.state = length.map_or(State::Audible, |length| State::Silent(before + length));
                 // The rest of an Ogg page belongs to the next sample.

@@ -22,7 +22,7 @@ use crate::{
         calendar::DAY_MS,
         sessions::LOOKBACK_MS,
         spots::InsertAirings,
-        stretches::{self, Part},
+        stretches::{self, Outages, Part},
         timeline::{Entry, MAX_GAP_MS, MAX_SKEW_MS, Play, Timeline},
     },
     tables::{days, records::Kind, scan, writers},
@@ -71,7 +71,7 @@ pub(super) fn stops_ms(db: &Connection, is_complete: bool) -> Result<Vec<i64>> {
 }
 
 /// Passes the items to `visit` in order of start time. Those other than songs and inserts are cut to the range, and
-/// divided at least once a day.
+/// divided at the end of each window.
 pub(crate) fn each_item(
     db: &Connection,
     selection: &Selection,
@@ -81,10 +81,14 @@ pub(crate) fn each_item(
     selection.check()?;
     let (unrecorded, stops_ms) = (days::Unrecorded::read(db)?, stops_ms(db, listing.is_complete)?);
     let (mut from_ms, mut reader) = (selection.from_ms, AudienceReader::default());
-    while from_ms < selection.until_ms {
-        let day = Selection { from_ms, until_ms: (from_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
+    // The first time after `from_ms` at which a record can begin.
+    let mut resumed_ms = from_ms;
+    while resumed_ms < selection.until_ms {
+        let day = Selection { from_ms, until_ms: (resumed_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
         let with_earlier = listing.with_earlier && from_ms == selection.from_ms;
         let (mut items, until_ms) = read_window(db, &day, with_earlier, &stops_ms)?;
+        // The time without records is an item too, so the next window starts where the items end.
+        from_ms = items.iter().map(|item| item.row.end_ms.min(until_ms)).fold(from_ms, i64::max);
         items.retain(|item| (listing.kinds)(item.row.kind));
         let counted = items.iter().filter(|_| listing.with_audience);
         let heard = Vec::from_iter(counted.map(|item| Heard { mount: &item.row.mount, periods: &item.periods }));
@@ -94,7 +98,7 @@ pub(crate) fn each_item(
         items.into_iter().try_for_each(&mut visit)?;
         let firsts =
             [scan::first_ms(db, Kind::Play, until_ms - 1)?, scan::first_ms(db, Kind::Source, until_ms - MARGIN_MS)?];
-        from_ms = firsts.into_iter().flatten().min().map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
+        resumed_ms = firsts.into_iter().flatten().min().map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
     Ok(Coverage { expired_before_ms: unrecorded.end_within(selection.from_ms, selection.until_ms) })
 }
@@ -118,7 +122,7 @@ fn read_window(db: &Connection, range: &Selection, with_earlier: bool, stops_ms:
         let periods = sources.iter().chain(&notes).map(|(period, _)| period.clone());
         let periods = periods.chain(plays.iter().map(|play| play.start_ms..play.end_ms));
         let Some(span) = periods.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)) else { continue };
-        let stretches = stretches::stretches(&span, &sources, &notes, stops_ms);
+        let stretches = stretches::stretches(&span, &sources, &notes, stops_ms, Outages::InParts);
         let records = Records { stretches: &stretches, plays: &plays, inserts: &inserts.all };
         let items = records.items().into_iter().filter_map(|item| within(item, &window, with_earlier));
         all.extend(items.map(|item| describe(&mount, &records, item)));

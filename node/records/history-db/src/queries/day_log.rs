@@ -66,7 +66,13 @@ pub(super) fn read_stretches(
 ) -> Result<(Vec<Stretch>, Vec<Part>)> {
     let scanned = (range.start - MARGIN_MS).max(lifetime.start)..(range.end + MARGIN_MS).min(lifetime.end);
     let (sources, notes) = (read_parts(db, mount, &scanned)?, read_parts(db, &notes_log(mount), &scanned)?);
-    let mut all = stretches::stretches(&scanned, &sources, &notes, &as_run::stops_ms(db, is_complete)?);
+    let mut all = stretches::stretches(
+        &scanned,
+        &sources,
+        &notes,
+        &as_run::stops_ms(db, is_complete)?,
+        stretches::Outages::Whole,
+    );
     if let Some(first) = all.first_mut() {
         first.began_earlier = scanned.start > lifetime.start;
     }

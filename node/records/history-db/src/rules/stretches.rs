@@ -237,18 +237,19 @@ fn stalls(notes: &[Part]) -> Vec<Range<i64>> {
     all
 }
 
-/// Joins the parts of each outage, and gives the time of an unnoticeable one to a neighbour.
-fn settle_outages(stretches: Vec<Stretch>, notes: &[Part]) -> Vec<Stretch> {
+/// Gives the time of an unnoticeable outage to a neighbour.
+fn settle_outages(stretches: Vec<Stretch>, notes: &[Part], outages: Outages) -> Vec<Stretch> {
     // A session that follows a stall is dated back by the listeners' buffers, so its gap is only what they did not cover.
     let stalls = stalls(notes);
     let (mut all, mut rest) = (Vec::<Stretch>::new(), stretches.into_iter().peekable());
     while let Some(mut stretch) = rest.next() {
         if stretch.on_air.is_outage() {
-            let mut has_silence = stretch.on_air == OnAir::Silence;
+            let mut parts = vec![stretch.clone()];
             while let Some(part) = rest.next_if(|next| next.on_air.is_outage()) {
-                has_silence |= part.on_air == OnAir::Silence;
+                parts.push(part.clone());
                 join(&mut stretch, part);
             }
+            let has_silence = parts.iter().any(|part| part.on_air == OnAir::Silence);
             let is_stalled = stalls.iter().any(|it| it.start <= stretch.period.end && stretch.period.start < it.end);
             if let Some((last, next)) = all.last_mut().zip(rest.peek_mut())
                 && is_unnoticeable(last.on_air, &stretch, has_silence || is_stalled, next.on_air)
@@ -256,6 +257,10 @@ fn settle_outages(stretches: Vec<Stretch>, notes: &[Part]) -> Vec<Stretch> {
                 let boundary_ms = if next.on_air == OnAir::Idle { stretch.period.start } else { stretch.period.end };
                 last.period.end = boundary_ms;
                 next.period.start = boundary_ms;
+                continue;
+            }
+            if outages == Outages::InParts {
+                parts.into_iter().for_each(|part| append(&mut all, part));
                 continue;
             }
         }
@@ -285,8 +290,21 @@ fn settle_shows(stretches: Vec<Stretch>) -> Vec<Stretch> {
     all
 }
 
+/// Whether the silence and the time off air of one outage are separate stretches.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outages {
+    Whole,
+    InParts,
+}
+
 /// Divides a period into stretches. Both lists are in order of start time. `stops_ms` are the times at which nodes ended.
-pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part], stops_ms: &[i64]) -> Vec<Stretch> {
+pub(crate) fn stretches(
+    period: &Range<i64>,
+    sources: &[Part],
+    notes: &[Part],
+    stops_ms: &[i64],
+    outages: Outages,
+) -> Vec<Stretch> {
     let edges = sources.iter().chain(notes).flat_map(|(part, _)| [part.start, part.end]).chain([period.start]);
     let mut edges: Vec<_> = edges.filter(|edge| period.contains(edge)).chain([period.end]).collect();
     edges.sort_unstable();
@@ -301,7 +319,7 @@ pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part], s
         append(&mut all, describe(start_ms..end_ms, source, note));
     }
     explain_unobserved(&mut all, notes, stops_ms);
-    settle_shows(settle_outages(settle_gaps(all), notes))
+    settle_shows(settle_outages(settle_gaps(all), notes, outages))
 }
 
 /// Adds up the parts of the stretches that lie within a period.

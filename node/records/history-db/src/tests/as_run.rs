@@ -210,3 +210,22 @@ fn every_moment_has_one_item_and_all_views_agree() {
         }
     }
 }
+
+#[test]
+fn silence_does_not_go_back_to_the_song_when_the_source_leaves() {
+    let node = Node::with([
+        session("source", "", T0, 50 * SECOND),
+        play("One", T0, 50 * SECOND),
+        note("on-air", "", T0, 40 * SECOND),
+        note("silent-source", "silent", at(10), 40 * SECOND),
+        note("outage", "gone", at(50), 100 * SECOND),
+    ]);
+    assert_eq!(outline(&node), ["song 0+10 0", "silence 10+40 0 silent", "off_air 50+100 0 gone"]);
+}
+
+#[test]
+fn days_without_records_are_an_item() {
+    let node = Node::with([T0, T0 + 4 * DAY].map(|start_ms| session("source", "", start_ms, HOUR)));
+    let periods = Vec::from_iter(items(&node, T0 + 5 * DAY).iter().map(|it| (it.start_ms - T0, it.end_ms - T0)));
+    assert_eq!(periods, [(0, HOUR), (HOUR, 4 * DAY), (4 * DAY, 4 * DAY + HOUR)]);
+}

@@ -95,6 +95,10 @@ impl SourceHealth {
     /// Measures the source's frames, whether or not the source is on air.
     pub(super) fn feed(&mut self, content_type: &str, cuts: &[Cut]) {
         let (container, after_ms) = (Container::of_mime(content_type), self.rule.map(|rule| rule.after_ms));
+        self.watch.is_awaited = self.rule.is_some_and(|rule| rule.replaces || rule.awaits_sound);
+        if self.rule.is_none() {
+            self.watch.pause();
+        }
         for cut in cuts {
             // Detection may be turned on later, and then needs the header.
             if after_ms.is_some() || cut.kind == FrameKind::Header {

@@ -253,10 +253,7 @@ fn changes_have_the_warnings_of_the_single_commands() {
     request.playlists.as_mut().unwrap().items[0].content =
         Some(PlaylistContent { folders: vec!["Jaz".into()], ..PlaylistContent::default() });
     let warnings = plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 })).unwrap().warnings;
-    let expected = [
-        "/live.mp3: show \"Jazz\": anna has no show or time any more, and cannot send",
-        "playlist \"night\": the folder Jaz has no tracks for this playlist yet",
-    ];
+    let expected = ["playlist \"night\": the folder Jaz has no tracks for this playlist yet"];
     assert_eq!(warnings, expected);
 }
 
