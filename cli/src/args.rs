@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use crate::{
     apply::ApplyCommand,
     base::{
-        duration, exit,
+        consent, duration, exit,
         output::Output,
         session::{login::LoginArgs, tls::TlsArgs},
     },
@@ -82,6 +82,7 @@ pub(crate) enum Command {
     #[command(flatten)]
     Apply(ApplyCommand),
     /// Import a station from a backup of AzuraCast, or from the configuration of Icecast 2.4 or 2.5
+    #[command(arg = consent::yes())]
     Import(ImportArgs),
     #[command(flatten)]
     Notification(NotificationCommand),

@@ -100,6 +100,7 @@ fn run(args: Args) -> Result<Exit, CliError> {
         return send::run(what, args.login, args.tls.cacert, args.output);
     }
     let env = |name: &str| std::env::var(name).ok();
+    let line = Args::command().try_get_matches().ok();
     let session = Session {
         target: Target::choose(args.socket, args.server.as_deref(), tls::TlsFiles::choose(args.tls, env), env)?,
         login: Login::choose(args.login, env)?,
@@ -108,14 +109,19 @@ fn run(args: Args) -> Result<Exit, CliError> {
         style: output_style(),
         one_line: false,
         has_changed: Arc::default(),
+        consent: line.as_ref().map(base::consent::of_line).unwrap_or_default(),
     };
-    questions::confirm(&args.command)?;
-    if let Ok(line) = Args::command().try_get_matches() {
-        base::output::secrets::protect_output(&line)?;
+    if session.must_ask() {
+        questions::confirm(&args.command)?;
+    }
+    if let Some(line) = &line {
+        base::output::secrets::protect_output(line)?;
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Output)?;
     let result = runtime.block_on(async {
-        let outcome = session.run(&args.command).await.map_err(|error| session.final_error(error))?;
+        let (command, has_purge) = (&args.command, line.is_some_and(|line| base::consent::has_flag(&line, "purge")));
+        let run = session.run_with_consent(has_purge, |session| Box::pin(async move { session.run(command).await }));
+        let outcome = run.await.map_err(|error| session.final_error(error))?;
         print(&outcome.text)?;
         Ok(outcome.exit)
     });

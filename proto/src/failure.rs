@@ -7,7 +7,7 @@ use tonic_types::{ErrorDetails, StatusExt};
 
 /// A longer message has no details. They repeat it in a header, and gRPC clients accept 8 KiB of headers by default.
 const DETAILED_BYTES_MAX: usize = 1_024;
-const DOMAIN: &str = "autoradio";
+pub(crate) const DOMAIN: &str = "autoradio";
 /// The `ErrorInfo.reason` of a change to a resource that somebody else has changed.
 const STALE: &str = "STALE";
 /// The `ErrorInfo.reason` of a call that failed after it had changed something.

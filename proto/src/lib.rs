@@ -5,6 +5,7 @@
 #![allow(clippy::all, clippy::too_many_lines, unreachable_pub)]
 
 pub mod codec;
+pub mod consent;
 pub mod failure;
 pub mod grpc;
 
@@ -54,8 +55,11 @@ pub mod admin {
     /// Maximum size of the data in an [`UploadTrackRequest`].
     pub const TRACK_CHUNK_BYTES: usize = 1 << 20;
 
-    /// Maximum number of tracks in a [`ListTracksReply`] or a [`DeleteTracksRequest`].
+    /// Maximum number of tracks in a [`ListTracksReply`].
     pub const TRACKS_PER_CALL_MAX: usize = 1_000;
+
+    /// Maximum number of tracks in an [`EditTracksRequest`] or a [`DeleteTracksRequest`]. Their ids fit into 1 MiB.
+    pub const TRACKS_PER_CHANGE_MAX: usize = 50_000;
 
     /// Maximum number of user-chosen passwords in an [`AddListenersRequest`]. Hashing one takes tens of milliseconds.
     pub const LISTENER_PASSWORDS_MAX: usize = 100;

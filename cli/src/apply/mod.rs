@@ -48,7 +48,7 @@ pub(crate) enum ApplyCommand {
         /// Delete mounts that are not in the file, and whatever its lists of DJs, shows, playlists and alerts omit
         #[arg(long)]
         prune: bool,
-        /// Do not ask for confirmation of --prune
+        /// Do not ask about --prune, or about what else the changes do
         #[arg(short, long)]
         yes: bool,
     },

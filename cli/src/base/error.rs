@@ -29,6 +29,8 @@ pub(crate) enum CliError {
     NotConfirmed(String),
     #[error("{0} cannot be undone, and there is no terminal to confirm it on: add --yes to proceed")]
     ConfirmationRequired(String),
+    #[error("{what} has consequences, and there is no terminal to confirm them on: add --yes to proceed. {listed}")]
+    HasConsequences { what: String, listed: String },
     #[error(
         "no socket at {0}: start autoradio-node (systemctl start autoradio-node, or autoradio-node run), pass --socket PATH \
         if it uses another socket, or connect to another node with --server HOST"
@@ -143,7 +145,7 @@ impl CliError {
     /// The exit code for this error.
     pub(crate) fn exit(&self) -> Exit {
         match self {
-            Self::Usage(_) | Self::ConfirmationRequired(_) => Exit::Usage,
+            Self::Usage(_) | Self::ConfirmationRequired(_) | Self::HasConsequences { .. } => Exit::Usage,
             Self::SocketDenied(_) | Self::NoPassword(_) => Exit::NotAllowed,
             Self::TimedOut { .. }
             | Self::DrainTimedOut { .. }

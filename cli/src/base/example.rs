@@ -186,5 +186,6 @@ pub(crate) fn session(output: Output) -> Session {
         style: OutputStyle::default(),
         one_line: false,
         has_changed: std::sync::Arc::default(),
+        consent: autoradio_proto::consent::Consent::Unstated,
     }
 }

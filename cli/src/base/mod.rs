@@ -2,6 +2,7 @@
 
 pub(crate) mod calendar;
 pub(crate) mod confirm;
+pub(crate) mod consent;
 pub(crate) mod duration;
 pub(crate) mod error;
 #[cfg(test)]

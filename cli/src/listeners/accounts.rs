@@ -13,6 +13,7 @@ use tonic::Status;
 
 use super::{icecast_lists, render};
 use crate::base::{
+    consent,
     error::{CliError, Effect},
     exit::Exit,
     input,
@@ -30,6 +31,7 @@ const PASSWORDS_PER_REQUEST: usize = 20;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ListenerCommand {
     /// Add a listener account and print its password (shown only once); the mount then requires an account
+    #[command(arg = consent::yes())]
     Add {
         /// The mount's path
         mount: String,
@@ -58,6 +60,7 @@ pub(crate) enum ListenerCommand {
         yes: bool,
     },
     /// Add the accounts from an Icecast htpasswd file (MD5 or bcrypt); exits with 1 if a line is unusable
+    #[command(arg = consent::yes())]
     Import {
         /// The mount's path
         mount: String,

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::render;
 use crate::{
     base::{
+        consent,
         error::{CliError, Effect},
         options::{Clear, Options},
         output::json::Deletion,
@@ -35,6 +36,7 @@ pub(crate) enum DjCommand {
     #[command(
         after_help = "Example: radioctl dj edit /live.ogg anna --slot \"Tue 20:00-22:00\" --slot \"Sat 22:00-02:00\""
     )]
+    #[command(args = consent::options())]
     Edit {
         /// The mount's path
         mount: String,
@@ -68,6 +70,7 @@ pub(crate) enum DjCommand {
         yes: bool,
     },
     /// Move a DJ to the bin, and disconnect them immediately
+    #[command(arg = consent::dry_run())]
     Delete {
         /// The mount's path
         mount: String,

@@ -62,7 +62,7 @@ pub(crate) enum EpisodeCommand {
         #[arg(long, conflicts_with = "cover")]
         no_cover: bool,
     },
-    /// Move an uploaded episode to the bin
+    /// Move an episode to the bin
     Delete {
         #[command(flatten)]
         name: EpisodeName,

@@ -14,7 +14,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 use autoradio_machine::{MountName, library::Track};
 use autoradio_proto::admin::{
     DeleteTracksRequest, DeleteUnfinishedRequest, ListFoldersRequest, ListMissingRequest, ListTracksRequest,
-    ListUnfinishedRequest, TRACKS_PER_CALL_MAX, TrackInfo, library_client::LibraryClient,
+    ListUnfinishedRequest, TRACKS_PER_CALL_MAX, TRACKS_PER_CHANGE_MAX, TrackInfo, UploadTrackRequest,
+    library_client::LibraryClient,
 };
 use autoradio_text::InvalidValue;
 use clap::{Args, Subcommand};
@@ -28,7 +29,7 @@ pub(crate) use self::{
 use super::{json, render};
 use crate::{
     base::{
-        confirm, duration,
+        confirm, consent, duration,
         error::{CliError, Effect},
         exit::Exit,
         session::{Connection, Outcome, Session},
@@ -41,13 +42,16 @@ pub(crate) type Library = LibraryClient<Connection>;
 /// The least time that `library missing` may take. It lists the files of every node and of the archive.
 const MISSING_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The least time that a change of many tracks may take. The node makes a large one in many steps.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
+
 const SORT_KEYS: [&str; 8] = ["path", "artist", "title", "album", "genre", "year", "length", "added"];
 
 /// Subcommands of `library`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LibraryCommand {
-    /// Upload audio files and folders. A file replaces the audio of the track at its path. Duplicates are skipped, and
-    /// an interrupted upload resumes when you repeat the command
+    /// Upload audio files and folders. A file replaces the audio of the track at its path, unless it is another song. An
+    /// interrupted upload resumes when you repeat the command
     Add {
         /// Audio files of up to 4 GiB, or folders. A folder keeps its name in the library. Hidden files, pictures and
         /// text files in it are passed over
@@ -62,6 +66,9 @@ pub(crate) enum LibraryCommand {
         /// Wait up to this long, such as 10m, until every track has a second copy; fail if one has none by then
         #[arg(long, value_name = "TIME", value_parser = duration::parse_limit)]
         wait: Option<Duration>,
+        /// Replace a track even by a file with another artist and title [default: keep both]
+        #[arg(long)]
+        replace: bool,
     },
     /// Make a folder of the library match a local folder: upload new and changed files, follow moves, and move the
     /// tracks of deleted files to the bin
@@ -103,10 +110,13 @@ pub(crate) enum LibraryCommand {
         mount: Option<String>,
     },
     /// Change the tags, cue points, cover or mount of tracks; an empty value removes a tag
+    #[command(args = consent::options())]
     Edit(Box<edit::EditArgs>),
     /// Move or rename tracks and folders. They stay in their playlists
+    #[command(args = consent::options())]
     Move(moves::MoveArgs),
     /// Move tracks to the bin, which takes them out of all playlists
+    #[command(arg = consent::dry_run())]
     Delete(DeleteArgs),
 }
 
@@ -159,9 +169,10 @@ fn after(what: &str, count: usize, verb: &str) -> String {
 impl Session {
     pub(crate) async fn library(&self, command: &LibraryCommand) -> Result<Outcome, CliError> {
         match command {
-            LibraryCommand::Add { paths, mount, folder, wait } => {
+            LibraryCommand::Add { paths, mount, folder, wait, replace } => {
                 let mount = mount.as_ref().map(ToString::to_string).unwrap_or_default();
-                self.add_tracks(paths, &mount, folder.as_deref().unwrap_or_default(), *wait).await
+                let place = UploadTrackRequest { mount, replace: *replace, ..UploadTrackRequest::default() };
+                self.add_tracks(paths, &place, folder.as_deref().unwrap_or_default(), *wait).await
             }
             LibraryCommand::Missing => {
                 let session = Self { timeout: self.timeout.max(MISSING_TIMEOUT), ..self.clone() };
@@ -213,6 +224,10 @@ impl Session {
         }
     }
 
+    fn for_many_tracks(&self) -> Self {
+        Self { timeout: self.timeout.max(CHANGE_TIMEOUT), ..self.clone() }
+    }
+
     /// Fetches all pages of a listing.
     pub(crate) async fn list_tracks(&self, what: &str, request: ListTracksRequest) -> Result<Vec<TrackInfo>, CliError> {
         let mut tracks = Vec::new();
@@ -255,12 +270,14 @@ impl Session {
         const WHAT: &str = "library delete";
         let folder = args.selection.folder.clone().unwrap_or_default();
         let tracks = self.select_tracks(WHAT, &args.selection).await?;
-        confirm::ask(WHAT.into(), &(render::deletion_question(&tracks, &folder) + args.purge.warning()), args.yes)?;
+        let question = render::deletion_question(&tracks, &folder) + args.purge.warning();
+        confirm::ask(WHAT.into(), &question, args.yes || !self.must_ask())?;
         let (mut deleted, mut bin_ids) = (Vec::new(), Vec::new());
-        for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
+        for batch in tracks.chunks(TRACKS_PER_CHANGE_MAX) {
             let request = DeleteTracksRequest { tracks: batch.iter().map(|track| track.id.clone()).collect() };
             let call = async |mut library: Library| library.delete_tracks(request).await;
-            let reply = self.call(&after(WHAT, deleted.len(), "deleted"), Effect::Changes, call).await?;
+            let reply =
+                self.for_many_tracks().call(&after(WHAT, deleted.len(), "deleted"), Effect::Changes, call).await?;
             deleted.extend(reply.deleted);
             bin_ids.extend(reply.bin_ids);
         }

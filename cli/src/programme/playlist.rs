@@ -15,6 +15,7 @@ use self::content::ContentArgs;
 use super::{json, library::Library, render};
 use crate::{
     base::{
+        consent,
         error::{CliError, Effect},
         options::{Clear, Options},
         output::json::Deletion,
@@ -27,6 +28,7 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlaylistCommand {
     /// Create a playlist from folders, tracks, or M3U and PLS files; without any, it has the whole library, unless it is a clock
+    #[command(args = consent::options())]
     Create {
         #[command(flatten)]
         playlist: PlaylistArgs,
@@ -36,6 +38,7 @@ pub(crate) enum PlaylistCommand {
         mount: Option<String>,
     },
     /// Change a playlist; omitted settings keep their values, and any folders, tracks or files replace all its content
+    #[command(args = consent::options())]
     Edit {
         #[command(flatten)]
         playlist: PlaylistArgs,
@@ -56,6 +59,7 @@ pub(crate) enum PlaylistCommand {
         name: String,
     },
     /// Move a playlist that no mount or clock lists to the bin; its tracks stay in the library
+    #[command(arg = consent::dry_run())]
     Delete {
         /// The playlist's name
         name: String,

@@ -12,6 +12,7 @@ use tonic::Status;
 use super::render;
 use crate::{
     base::{
+        consent,
         error::{CliError, Effect},
         options::{Clear, Options},
         session::{Connection, Outcome, Session, check_supported},
@@ -26,6 +27,7 @@ type Shows = ShowsClient<Connection>;
 pub(crate) enum ShowCommand {
     /// Add a show to a mount's schedule
     #[command(mut_arg("slot", |slots| slots.required_unless_present_any(["podcast", "listen-again"])))]
+    #[command(args = consent::options())]
     Create {
         /// The mount
         mount: String,
@@ -35,6 +37,7 @@ pub(crate) enum ShowCommand {
         settings: Options<ShowSettings>,
     },
     /// Change a show; omitted settings keep their values
+    #[command(args = consent::options())]
     Edit {
         #[command(flatten)]
         show: ShowName,
@@ -73,6 +76,7 @@ pub(crate) enum ShowCommand {
     /// Return a cancelled or moved broadcast to its regular time
     Restore(BroadcastName),
     /// Move a show to the bin
+    #[command(arg = consent::dry_run())]
     Delete {
         #[command(flatten)]
         show: ShowName,

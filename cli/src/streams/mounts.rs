@@ -9,6 +9,7 @@ use autoradio_text::sanitize;
 use super::{json, render};
 use crate::{
     base::{
+        consent,
         error::{CliError, Effect},
         options::{self, Settings, TranscodeArgs},
         output::{json::Deletion, print},
@@ -20,6 +21,7 @@ use crate::{
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum MountCommand {
     /// Create a mount and print its credentials (the password is shown only once)
+    #[command(args = consent::options())]
     CreateMount {
         /// The mount's path, such as /live.mp3
         name: String,
@@ -33,6 +35,7 @@ pub(crate) enum MountCommand {
     #[command(
         after_help = "Example: radioctl create-transcoding-mount /live.mp3 --source /live.ogg --codec mp3 --bitrate 64"
     )]
+    #[command(args = consent::options())]
     CreateTranscodingMount {
         /// The new mount's path, such as /live.mp3
         name: String,
@@ -42,6 +45,7 @@ pub(crate) enum MountCommand {
         settings: Settings,
     },
     /// Replace a transcoding mount's encoding options; omitted options return to their defaults
+    #[command(args = consent::options())]
     EditTranscodingMount {
         /// The mount's path
         name: String,
@@ -57,6 +61,7 @@ pub(crate) enum MountCommand {
         name: String,
     },
     /// Change a mount's settings; omitted settings keep their values
+    #[command(args = consent::options())]
     EditMount {
         /// The mount's path
         name: String,
@@ -70,6 +75,7 @@ pub(crate) enum MountCommand {
         clear: Vec<String>,
     },
     /// Move a mount to the bin with its shows and episodes, and disconnect its source
+    #[command(arg = consent::dry_run())]
     DeleteMount {
         /// The mount's path
         name: String,

@@ -18,6 +18,7 @@ pub(crate) fn items(items: &[ItemInfo]) -> Value {
             "expires_ms": it.expires_ms,
             "state": non_empty(it.state.clone()),
             "notes": it.notes,
+            "is_earlier_version": it.is_earlier_version,
         })
     };
     items.iter().map(item).collect()

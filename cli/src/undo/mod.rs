@@ -5,14 +5,17 @@ pub(crate) mod render;
 
 use std::time::Duration;
 
-use autoradio_proto::admin::{BinRequest, ItemInfo, bin_client::BinClient};
+use autoradio_proto::{
+    admin::{BinRequest, ItemInfo, bin_client::BinClient},
+    consent::Consent,
+};
 use autoradio_text::sanitize;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::base::{
     calendar::Calendar,
-    confirm,
+    confirm, consent,
     error::{CliError, Effect},
     exit::Exit,
     output::progress,
@@ -38,6 +41,7 @@ pub(crate) enum BinCommand {
     List(Choice),
     /// Bring items back, with their passwords, their episodes and their places in playlists
     #[command(after_help = HELP)]
+    #[command(arg = consent::yes())]
     Restore {
         #[command(flatten)]
         choice: Choice,
@@ -129,12 +133,13 @@ impl Session {
         Ok(self.call(what, Effect::Reads, async |mut bin: Bin| bin.list_bin(request).await).await?.items)
     }
 
+    /// The caller has asked for a confirmation.
     async fn remove_from_bin(&self, what: &str, ids: &[String]) -> Result<Vec<ItemInfo>, CliError> {
         let mut removed = Vec::new();
         for ids in ids.chunks(IDS_PER_CALL) {
             let request = BinRequest { items: ids.to_vec(), ..BinRequest::default() };
             let call = async |mut bin: Bin| bin.empty_bin(request).await;
-            removed.extend(self.patient().call(what, Effect::Changes, call).await?.items);
+            removed.extend(self.patient().with_consent(Consent::Yes).call(what, Effect::Changes, call).await?.items);
         }
         Ok(removed)
     }

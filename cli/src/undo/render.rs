@@ -64,7 +64,7 @@ pub(crate) fn bin(items: &[ItemInfo], is_filtered: bool, calendar: &Calendar, st
         let deleted = item.deleted_ms.map(|ms| part(ms, "2026-12-27 14:00".len())).unwrap_or_default();
         let until = item.expires_ms.map_or_else(|| "for ever".into(), |ms| part(ms, "2026-12-27".len()));
         vec![
-            item.kind.clone(),
+            if item.is_earlier_version { "earlier version".into() } else { item.kind.clone() },
             item.name.clone(),
             item.mount.clone(),
             deleted,

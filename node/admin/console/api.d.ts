@@ -48,7 +48,7 @@ declare namespace Api {
   type IncompletePlay = { missing: Array<string>; mount: string; plays: number; start_ms: number; text: string };
   type InvitationInfo = { created_by: string; expires_ms: number; name: string };
   type InviteUserReply = { advice: string; invitation: InvitationInfo | null; url: string };
-  type ItemInfo = { bytes: number; deleted_by: string; deleted_ms: number | null; expires_ms: number | null; id: string; kind: string; mount: string; name: string; notes: Array<string>; state: string };
+  type ItemInfo = { bytes: number; deleted_by: string; deleted_ms: number | null; expires_ms: number | null; id: string; is_earlier_version: boolean; kind: string; mount: string; name: string; notes: Array<string>; state: string };
   type ItemsReply = { items: Array<ItemInfo> };
   type JoinCommand = { command: string; expires_ms: number | null };
   type ListFoldersReply = { folders: Array<FolderInfo>; total: number };
@@ -105,7 +105,7 @@ declare namespace Api {
   type PlaylistSettings = { artists: Array<string>; clock: Array<string>; crossfade_ms: number | null; exclusive: boolean | null; first_date: string | null; genres: Array<string>; insert_at_minutes: Array<string>; insert_at_times: Array<string>; insert_every_ms: number | null; insert_in_clocks: boolean | null; inserts_are_songs: boolean | null; jingle_at_minute: number | null; jingle_every_songs: number | null; last_date: string | null; newer_than_s: number | null; normalize: boolean | null; older_than_s: number | null; on_time: boolean | null; repeat_album_ms: number | null; repeat_artist_ms: number | null; repeat_track_ms: number | null; requests: boolean | null; restart: boolean | null; seed: number | null; segue: boolean | null; shuffle: boolean | null; slots: Array<string>; us_limits: boolean | null; years: string | null };
   type Plays = { coverage: HistoryCoverage; items: Array<PlayInfo>; next_cursor: string | null; total: number };
   type Problem = ProblemParts & { code: string; detail: string; status: number; title: string; type: string };
-  type ProblemParts = { advice: Advice | null; field: string | null; reason: string };
+  type ProblemParts = { advice: Advice | null; consequences: Array<string> | null; field: string | null; reason: string };
   type ProgrammeEntry = { artist: string; clock: string; due_ms: number | null; id: string; is_faded: boolean; kind: string; length_ms: number; playlist: string; show: string; start_ms: number; title: string; track: string };
   type ProgrammeProblem = { count: number; kind: string; message: string; playlist: string; time_ms: number };
   type ProgrammeReply = { date: string; entries: Array<ProgrammeEntry>; problems: Array<ProgrammeProblem>; timezone: string };
@@ -305,14 +305,14 @@ declare namespace Api {
     "GET stats": { query: {from_ms?: number; until_ms?: number; mount?: string; by?: "minute" | "hour" | "day" | "month" | "mount" | "country" | "player" | "episode"}; body: undefined; reply: StatsReply };
     "GET status": { query: {}; body: undefined; reply: ClusterStatus };
     "GET track-folders": { query: {folder?: string; mount?: string}; body: undefined; reply: ListFoldersReply };
-    "POST track-folders/move": { query: {}; body: { folder: string; mount?: string | null; to?: string | null }; reply: MoveFolderReply };
+    "POST track-folders/move": { query: {}; body: { folder: string; leave_playlists?: boolean; mount?: string | null; to?: string | null }; reply: MoveFolderReply };
     "GET tracks": { query: {limit?: number; cursor?: string; q?: string; folder?: string; playlist?: string; mount?: string; sort?: string}; body: undefined; reply: TrackPage };
-    "POST tracks": { query: {path: string; bytes: number; key: string; offset?: number; mount?: string}; body: Blob; reply: UploadTrackReply };
+    "POST tracks": { query: {path: string; bytes: number; key: string; offset?: number; mount?: string; replace?: boolean}; body: Blob; reply: UploadTrackReply };
     "POST tracks/delete": { query: {}; body: { tracks: Array<string> }; reply: null };
-    "POST tracks/edit": { query: {}; body: { edit: { album?: string | null; artist?: string | null; clear?: Array<string>; composer?: string | null; end_ms?: number | null; folder?: string | null; gain_db?: number | null; genre?: string | null; isrc?: string | null; label?: string | null; mount?: string | null; path?: string | null; paths?: Array<string>; segue_ms?: number | null; start_ms?: number | null; title?: string | null; track_number?: number | null; year?: number | null }; tracks: Array<string> }; reply: EditTracksReply };
+    "POST tracks/edit": { query: {}; body: { edit: { album?: string | null; artist?: string | null; clear?: Array<string>; composer?: string | null; end_ms?: number | null; folder?: string | null; gain_db?: number | null; genre?: string | null; isrc?: string | null; label?: string | null; leave_playlists?: boolean | null; mount?: string | null; path?: string | null; paths?: Array<string>; segue_ms?: number | null; start_ms?: number | null; title?: string | null; track_number?: number | null; year?: number | null }; tracks: Array<string> }; reply: EditTracksReply };
     "DELETE tracks/{}": { query: {}; body: undefined; reply: null };
     "GET tracks/{}": { query: {}; body: undefined; reply: TrackInfo };
-    "PATCH tracks/{}": { query: {}; body: { album?: string | null; artist?: string | null; clear?: Array<string>; composer?: string | null; end_ms?: number | null; folder?: string | null; gain_db?: number | null; genre?: string | null; isrc?: string | null; label?: string | null; mount?: string | null; path?: string | null; paths?: Array<string>; segue_ms?: number | null; start_ms?: number | null; title?: string | null; track_number?: number | null; year?: number | null }; reply: TrackInfo };
+    "PATCH tracks/{}": { query: {}; body: { album?: string | null; artist?: string | null; clear?: Array<string>; composer?: string | null; end_ms?: number | null; folder?: string | null; gain_db?: number | null; genre?: string | null; isrc?: string | null; label?: string | null; leave_playlists?: boolean | null; mount?: string | null; path?: string | null; paths?: Array<string>; segue_ms?: number | null; start_ms?: number | null; title?: string | null; track_number?: number | null; year?: number | null }; reply: TrackInfo };
     "GET tracks/{}/audio": { query: {}; body: undefined; reply: Blob };
     "DELETE tracks/{}/cover": { query: {}; body: undefined; reply: TrackInfo };
     "PUT tracks/{}/cover": { query: {}; body: Blob; reply: TrackInfo };

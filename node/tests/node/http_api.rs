@@ -1,6 +1,7 @@
 //! Tests the HTTP API below `/api/v1/`.
 
 mod audio_access;
+mod consequences;
 mod djs;
 mod editing;
 mod ending_access;

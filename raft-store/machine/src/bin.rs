@@ -1,4 +1,4 @@
-//! The bin, which keeps deleted tracks, playlists, shows, uploaded episodes, DJs and mounts until they are restored or
+//! The bin, which keeps deleted tracks, playlists, shows, episodes, DJs and mounts until they are restored or
 //! expire.
 //!
 //! From [`crate::Level::NINTH`] on, `apply` moves everything that a client deletes below `autoradio/cluster/bin/`. No
@@ -13,6 +13,7 @@ use std::{fmt, str::FromStr, sync::Arc};
 use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::Deserialize;
+use serde_json::json;
 
 pub use self::{
     command::{BinWrite, RestoredMount},
@@ -21,9 +22,10 @@ pub use self::{
 use crate::{
     SharedMap, UniqueId,
     library::{AudioId, Track, TrackId},
+    values,
 };
 
-const PREFIX: &str = "autoradio/cluster/bin/";
+pub(crate) const PREFIX: &str = "autoradio/cluster/bin/";
 /// Beyond this number, the oldest entries expire early. The bin can hold a full library, and every node keeps it in
 /// memory.
 pub const ENTRIES_MAX: usize = 250_000;
@@ -38,7 +40,8 @@ pub enum BinId {
 }
 
 impl BinId {
-    const FIRST_TRACK: Self = Self::Track(AudioId { track: TrackId(0), added_ms: 0 });
+    /// The lowest id of a track.
+    pub const FIRST_TRACK: Self = Self::Track(AudioId { track: TrackId(0), added_ms: 0 });
 
     pub(crate) fn of(key: &[u8]) -> Option<Self> {
         std::str::from_utf8(key.strip_prefix(PREFIX.as_bytes())?).ok()?.parse().ok()
@@ -82,6 +85,16 @@ impl BinEntry {
     pub(crate) fn from_json(json: &[u8]) -> Result<Self, InvalidValue> {
         serde_json::from_slice(json).map_err(|error| invalid!("is not an entry of the bin: {error}"))
     }
+
+    /// The stored form of a track or a playlist. Nothing rewrites the other items.
+    pub(crate) fn to_json(&self) -> Option<Bytes> {
+        let item = match &self.item {
+            Item::Track { id, track } => json!({"track": {"id": id, "track": track}}),
+            Item::Playlist { name, playlist } => json!({"playlist": {"name": name, "playlist": playlist}}),
+            _ => return None,
+        };
+        Some(values::json(&json!({"deleted_ms": self.deleted_ms, "deleted_by": self.deleted_by, "item": item})))
+    }
 }
 
 /// The entries of the bin. Cheap to clone.
@@ -105,7 +118,7 @@ impl Bin {
         self.entries.range(..BinId::FIRST_TRACK).map(|(id, entry)| (*id, &entry.item))
     }
 
-    /// The uploaded episodes that were deleted one by one.
+    /// The episodes that have expired, or were deleted one by one.
     pub fn episodes(&self) -> impl Iterator<Item = (BinId, &EpisodeItem)> {
         self.except_tracks().filter_map(|(id, item)| match item {
             Item::Episode(item) => Some((id, &**item)),

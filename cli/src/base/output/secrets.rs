@@ -44,7 +44,10 @@ pub(crate) fn protect_output(line: &ArgMatches) -> Result<(), CliError> {
             |it: &ArgMatches| it.ids().any(|own| own == id) && it.value_source(id) == Some(ValueSource::CommandLine);
         options.last().is_some_and(|it| has_it(it))
     };
-    if !WITH_SECRETS.contains(&command.as_str()) || is_given("dry_run") || (command == "backup" && is_given("to")) {
+    if !WITH_SECRETS.contains(&command.as_str())
+        || ["dry_run", crate::base::consent::DRY_RUN].into_iter().any(is_given)
+        || (command == "backup" && is_given("to"))
+    {
         return Ok(());
     }
     let file = File::from(io::stdout().as_fd().try_clone_to_owned().map_err(CliError::Output)?);

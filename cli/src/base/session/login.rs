@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use autoradio_proto::consent::Consent;
 use autoradio_proto::etcd::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
 use autoradio_runtime::input;
 use autoradio_text::{file::password::Password, sanitize};
@@ -48,14 +49,26 @@ impl std::fmt::Debug for Login {
     }
 }
 
-/// Interceptor that adds the auth token, if any, to each request.
+/// Interceptor that adds the auth token, if any, and the consent to each request.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bearer(Option<MetadataValue<Ascii>>);
+pub(crate) struct Bearer {
+    token: Option<MetadataValue<Ascii>>,
+    consent: Consent,
+}
+
+impl Bearer {
+    pub(super) fn with_consent(self, consent: Consent) -> Self {
+        Self { consent, ..self }
+    }
+}
 
 impl Interceptor for Bearer {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(token) = &self.0 {
+        if let Some(token) = &self.token {
             request.metadata_mut().insert("token", token.clone());
+        }
+        if let Some(name) = self.consent.name() {
+            request.metadata_mut().insert(Consent::HEADER, MetadataValue::from_static(name));
         }
         Ok(request)
     }
@@ -95,7 +108,7 @@ impl Login {
                 Ok(reply) => {
                     let token = reply.into_inner().token.parse();
                     let token = token.map_err(|_| Status::internal("the server returned a malformed auth token"))?;
-                    return Ok(Response::new(Bearer(Some(token))));
+                    return Ok(Response::new(Bearer { token: Some(token), ..Bearer::default() }));
                 }
                 Err(status) if status.code() == Code::FailedPrecondition => {
                     return Ok(Response::new(Bearer::default()));

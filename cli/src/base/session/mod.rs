@@ -18,7 +18,10 @@ use std::{
     time::Duration,
 };
 
-use autoradio_proto::admin::{admin_client::AdminClient, ops_client::OpsClient};
+use autoradio_proto::{
+    admin::{admin_client::AdminClient, ops_client::OpsClient},
+    consent::Consent,
+};
 use autoradio_text::sanitize;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response, Status, service::interceptor::InterceptedService, transport::Channel};
@@ -63,6 +66,7 @@ pub(crate) struct Session {
     pub(crate) one_line: bool,
     /// Whether a call of this command has changed something.
     pub(crate) has_changed: Arc<AtomicBool>,
+    pub(crate) consent: Consent,
 }
 
 impl Session {
@@ -146,7 +150,12 @@ impl Session {
                 }
                 _ => Bearer::default(),
             };
-            Ok(InterceptedService::new(channel, bearer))
+            // A question makes the command start again, so after its first change only a grave consequence stops it.
+            let has_begun = self.consent == Consent::Ask && self.has_changed.load(Ordering::Relaxed);
+            Ok(InterceptedService::new(
+                channel,
+                bearer.with_consent(if has_begun { Consent::Unstated } else { self.consent }),
+            ))
         })
     }
 

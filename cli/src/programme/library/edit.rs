@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use autoradio_machine::{MountName, library::TrackTags};
 use autoradio_proto::admin::{
-    EditTrackRequest, EditTracksReply, EditTracksRequest, SetCoverRequest, TRACKS_PER_CALL_MAX, TrackEdit,
+    EditTrackRequest, EditTracksReply, EditTracksRequest, SetCoverRequest, TRACKS_PER_CHANGE_MAX, TrackEdit,
 };
 use clap::{Args, ValueEnum};
 use serde_json::json;
@@ -210,10 +210,11 @@ impl Session {
         edit: &TrackEdit,
     ) -> Result<EditTracksReply, CliError> {
         let mut all = EditTracksReply::default();
-        for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
+        for batch in tracks.chunks(TRACKS_PER_CHANGE_MAX) {
             let request = EditTracksRequest { tracks: batch.to_vec(), edit: Some(edit.clone()) };
             let call = async |mut library: Library| library.edit_tracks(request).await;
-            let reply = self.call(&after(what, all.tracks.len(), "changed"), Effect::Changes, call).await?;
+            let reply =
+                self.for_many_tracks().call(&after(what, all.tracks.len(), "changed"), Effect::Changes, call).await?;
             all.tracks.extend(reply.tracks);
             all.warnings.extend(reply.warnings);
         }

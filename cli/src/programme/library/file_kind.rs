@@ -1,6 +1,7 @@
 //! Tells from its name what an entry of a music folder is.
 
-const AUDIO: &str = "mp3 mp2 aac m4a m4b mp4 ogg oga opus flac wav aif aiff aifc wma ape wv mpc";
+const AUDIO: &str = "mp3 mp2 aac m4a m4b mp4 ogg oga opus flac wav aif aiff aifc wma ape wv mpc \
+    webm mka mkv ts tta tak shn dsf dff caf ac3 dts amr au ra m4p spx w64";
 
 /// The extensions of files that lie beside music.
 const NOT_AUDIO: &str = "jpg jpeg png gif webp bmp tif tiff svg ico txt md rtf pdf doc docx htm html xml json csv nfo \
@@ -41,7 +42,8 @@ impl FileKind {
     pub(super) fn of(name: &str) -> Self {
         let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
         let is_system_folder = SYSTEM_FOLDERS.iter().any(|folder| name.eq_ignore_ascii_case(folder));
-        if is_system_folder || name.starts_with("._") || name.starts_with(".Trash") {
+        let is_trash = [".Trash", ".Trashes"].contains(&name) || name.starts_with(".Trash-");
+        if is_system_folder || name.starts_with("._") || is_trash {
             Self::System
         } else if is_hidden(name) {
             Self::Hidden
@@ -79,7 +81,7 @@ mod tests {
             (FileKind::Candidate, &["a.mp3", "no extension", "...And More", "...And More.mp3"][..]),
             (FileKind::NotAudio, &["Cover.JPG", "notes.tmp"]),
             (FileKind::UnfinishedAudio, &["a.flac.part", "~syncthing~a.mp3.tmp"]),
-            (FileKind::Hidden, &[".a.mp3", ".01 a.mp3.Ab12Cd", "...And More.mp3.Ab12Cd"]),
+            (FileKind::Hidden, &[".Trashmen", ".38 Special", ".a.mp3", ".01 a.mp3.Ab12Cd", "...And More.mp3.Ab12Cd"]),
             (FileKind::System, &["._a.mp3", "$RECYCLE.BIN", "lost+found", ".Trash-1000"]),
         ] {
             for name in names {

@@ -1,8 +1,9 @@
 //! `library move`: moves and renames tracks and folders.
 
-use std::time::Duration;
-
-use autoradio_proto::admin::{MoveFolderReply, MoveFolderRequest, TrackEdit, TrackInfo};
+use autoradio_proto::{
+    admin::{MoveFolderReply, MoveFolderRequest, TrackEdit, TrackInfo},
+    consent::{Consent, Consequences},
+};
 use autoradio_text::unicode;
 use clap::Args;
 use serde_json::json;
@@ -18,9 +19,6 @@ use crate::{
 
 const WHAT: &str = "library move";
 
-/// The least time that moving a folder may take. The node moves a large one in many steps.
-const FOLDER_TIMEOUT: Duration = Duration::from_secs(300);
-
 /// The arguments of `library move`.
 #[derive(Debug, Args)]
 pub(crate) struct MoveArgs {
@@ -30,6 +28,15 @@ pub(crate) struct MoveArgs {
     /// The folder to move them into; / is the top. For a single folder, or a single track and a name such as One.mp3,
     /// it is the new path, unless it ends with /
     destination: String,
+    /// Let the tracks leave the playlists that have them through their old folder [default: the playlists keep them]
+    #[arg(long)]
+    leave_playlists: bool,
+}
+
+/// One call of a move.
+enum Part {
+    Tracks(Vec<String>, Box<TrackEdit>),
+    Folder(MoveFolderRequest),
 }
 
 impl Session {
@@ -43,34 +50,62 @@ impl Session {
                 _ => tracks.push(source.clone()),
             }
         }
-        let (mut moved, mut warnings) = (0, Vec::new());
+        let (mut parts, leave_playlists) = (Vec::new(), args.leave_playlists);
         if !tracks.is_empty() {
             let selection = Selection { tracks, folder: None, mount: None };
             let is_renaming = is_new_path && file_kind::is_audio(&destination);
             let found = self.select_tracks(WHAT, &selection).await?;
             for (ids, edit) in edits(found, &selection.tracks, &destination, is_renaming) {
-                let reply = self.apply_edit(&after(WHAT, moved, "moved"), &ids, &edit).await?;
-                moved += reply.tracks.len();
-                warnings.extend(reply.warnings);
+                parts.push(Part::Tracks(ids, Box::new(TrackEdit { leave_playlists: Some(leave_playlists), ..edit })));
             }
         }
         for folder in folders {
-            let to = if is_new_path { destination.clone() } else { inside(&destination, &folder) };
-            let reply = self.move_folder(&after(WHAT, moved, "moved"), &folder, &to).await?;
-            moved += reply.tracks as usize;
-            warnings.extend(reply.warnings);
+            let to = Some(if is_new_path { destination.clone() } else { inside(&destination, &folder) });
+            parts.push(Part::Folder(MoveFolderRequest { folder, to, mount: None, leave_playlists }));
         }
-        self.warn(&warnings)?;
-        Ok(self.format_outcome(
-            || render::changed_tracks("Moved", moved),
-            || json!({"moved": moved, "warnings": warnings}),
-        ))
+        if parts.len() > 1 && matches!(self.consent, Consent::Ask | Consent::DryRun) {
+            self.check_parts(&parts).await?;
+        }
+        let mut moved = 0;
+        for part in &parts {
+            moved += self.move_part(&after(WHAT, moved, "moved"), part).await?;
+        }
+        Ok(self.format_outcome(|| render::changed_tracks("Moved", moved), || json!({"moved": moved, "warnings": []})))
     }
 
-    pub(super) async fn move_folder(&self, what: &str, folder: &str, to: &str) -> Result<MoveFolderReply, CliError> {
-        let session = Self { timeout: self.timeout.max(FOLDER_TIMEOUT), ..self.clone() };
-        let request = MoveFolderRequest { folder: folder.into(), to: Some(to.into()), mount: None };
-        session.call(what, Effect::Changes, async |mut library: Library| library.move_folder(request).await).await
+    /// Rejects a move in several calls as the node rejects one call, so that the question comes before all of them.
+    async fn check_parts(&self, parts: &[Part]) -> Result<(), CliError> {
+        let (session, mut all) = (self.with_consent(Consent::DryRun), Consequences::default());
+        session.check_dry_run().await?;
+        for part in parts {
+            if let Err(error) = session.move_part(WHAT, part).await {
+                let Consequences { sentences, is_grave } = error.consequences().ok_or(error)?;
+                all.sentences.extend(sentences);
+                all.is_grave |= is_grave;
+            }
+        }
+        if self.consent.covers(&all) {
+            Ok(())
+        } else {
+            Err(CliError::Rejected { what: WHAT.into(), status: all.into_status() })
+        }
+    }
+
+    /// Returns the number of moved tracks.
+    async fn move_part(&self, what: &str, part: &Part) -> Result<usize, CliError> {
+        Ok(match part {
+            Part::Tracks(ids, edit) => self.apply_edit(what, ids, edit).await?.tracks.len(),
+            Part::Folder(request) => self.move_folder(what, request.clone()).await?.tracks as usize,
+        })
+    }
+
+    pub(super) async fn move_folder(
+        &self,
+        what: &str,
+        request: MoveFolderRequest,
+    ) -> Result<MoveFolderReply, CliError> {
+        let call = async |mut library: Library| library.move_folder(request).await;
+        self.for_many_tracks().call(what, Effect::Changes, call).await
     }
 }
 

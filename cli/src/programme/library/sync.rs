@@ -14,6 +14,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
+use autoradio_proto::consent::Consent;
 use autoradio_text::{
     duration::{DurationError, SECOND},
     sanitize,
@@ -137,7 +138,9 @@ struct SyncJob<'a> {
 
 impl<'a> SyncJob<'a> {
     fn new(session: &Session, args: &'a SyncArgs, cache_folder: Option<PathBuf>) -> Result<Self, CliError> {
-        let (session, scope) = (Session { one_line: args.watch, ..session.clone() }, args.scope()?);
+        // The folder is the person's stated wish, so only a grave consequence needs a confirmation.
+        let consent = if session.consent == Consent::Ask { Consent::Unstated } else { session.consent };
+        let (session, scope) = (Session { one_line: args.watch, consent, ..session.clone() }, args.scope()?);
         let folder = LocalFolder::new(&args.local, &scope.folder, cache_folder);
         Ok(Self { session, args, scope, folder, missing: HashSet::new(), reported: BTreeSet::new() })
     }
@@ -225,10 +228,11 @@ impl<'a> SyncJob<'a> {
         pass.summary.skipped.append(&mut plan.skipped);
         pass.summary.kept = std::mem::take(&mut plan.kept);
         if self.args.dry_run {
+            pass.preview_deletions(&plan).await?;
             pass.preview(plan);
             return Ok(());
         }
-        confirm_removals(&plan, self.args.yes || self.args.watch)?;
+        confirm_removals(&plan, self.args.yes || self.args.watch || !self.session.must_ask())?;
         pass.apply(plan, &mut self.folder).await
     }
 

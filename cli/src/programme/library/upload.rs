@@ -40,12 +40,12 @@ const COPIES_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The state that the concurrent transfers share.
 struct Upload<'a> {
     session: Session,
-    mount: &'a str,
+    /// The fields that the requests of all files share.
+    place: &'a UploadTrackRequest,
     files: &'a [LocalFile],
     next_file: Cell<usize>,
     total_bytes: u64,
     bar: ProgressBar,
-    added_ids: RefCell<BTreeSet<String>>,
     summary: RefCell<UploadSummary>,
     /// Whether notes about files are printed as they arise.
     is_verbose: bool,
@@ -55,7 +55,7 @@ impl Session {
     pub(super) async fn add_tracks(
         &self,
         paths: &[PathBuf],
-        mount: &str,
+        place: &UploadTrackRequest,
         folder: &str,
         wait: Option<Duration>,
     ) -> Result<Outcome, CliError> {
@@ -65,7 +65,7 @@ impl Session {
         drop(bar);
         self.report_files("Skipped", &skipped)?;
         self.report_files("Not added", &failed)?;
-        let (mut summary, result) = self.upload_files(library, &files, mount, true).await;
+        let (mut summary, result) = self.upload_files(library, &files, place, true).await;
         summary.failed.splice(..0, failed);
         summary.skipped.splice(..0, skipped);
         summary.passed_over = passed_over;
@@ -77,7 +77,7 @@ impl Session {
                 Err(error) => self.warn(&[error.to_string()])?,
             }
         }
-        let to_text = || render::uploaded(&summary, files.iter().map(|file| file.path.as_str()), mount);
+        let to_text = || render::uploaded(&summary, files.iter().map(|file| file.path.as_str()), &place.mount);
         let outcome = self.format_outcome(to_text, || json::upload(&summary));
         if result.is_err() && summary.remaining < files.len() {
             print(&outcome.text)?;
@@ -92,17 +92,16 @@ impl Session {
         &self,
         library: Library,
         files: &[LocalFile],
-        mount: &str,
+        place: &UploadTrackRequest,
         is_verbose: bool,
     ) -> (UploadSummary, Result<(), CliError>) {
         let upload = Upload {
             session: Self { timeout: self.timeout.max(CHUNK_TIMEOUT), ..self.clone() },
-            mount,
+            place,
             files,
             next_file: Cell::new(0),
             total_bytes: files.iter().map(|file| file.stamp.bytes).sum(),
             bar: progress::spinner("Uploading"),
-            added_ids: RefCell::default(),
             summary: UploadSummary { remaining: files.len(), ..UploadSummary::default() }.into(),
             is_verbose,
         };
@@ -157,8 +156,7 @@ impl Upload<'_> {
                 progress::bytes(&self.bar, done, self.total_bytes);
             };
             show_progress(0);
-            let destination =
-                UploadTrackRequest { mount: self.mount.into(), path: file.path.clone(), ..Default::default() };
+            let destination = UploadTrackRequest { path: file.path.clone(), ..self.place.clone() };
             let (session, bytes) = (&self.session, file.stamp.bytes);
             let transfer = Transfer { session, client: &mut library, destination, file: &file.file, bytes };
             let result = match &file.sha256 {
@@ -187,19 +185,12 @@ impl Upload<'_> {
         if track.paths.iter().any(|path| unicode::is_same(path, &file.path)) {
             summary.stored.push((file.path.clone(), reply.replaced));
         }
-        // The node reports two copies of a file as added if it receives both at the same time.
-        let is_new = reply.state == "added" && self.added_ids.borrow_mut().insert(track.id.clone());
         if reply.replaced {
             self.report("Replaced", &FileNote::new(&file.file, format!("it is the new audio of {}", file.path)))?;
             summary.replaced.push(track);
-        } else if is_new {
+        } else if reply.state == "added" {
             summary.added.push(track);
         } else {
-            if let Some(other) = track.paths.iter().find(|path| !unicode::is_same(path, &file.path)) {
-                let note = FileNote::new(&file.file, format!("it is a copy of {other}, so both are one track"));
-                self.report("Skipped", &note)?;
-                summary.skipped.push(note);
-            }
             summary.duplicates.push(track);
         }
         Ok(())

@@ -27,7 +27,7 @@ pub(crate) struct UploadSummary {
     pub(crate) duplicates: Vec<TrackInfo>,
     /// The library paths that now have their file's audio, and whether it has replaced other audio.
     pub(crate) stored: Vec<(String, bool)>,
-    /// The audio files that were left out on purpose, or are copies of another track.
+    /// The audio files that were left out on purpose.
     pub(crate) skipped: Vec<FileNote>,
     pub(crate) failed: Vec<FileNote>,
     pub(crate) warnings: Vec<FileNote>,

@@ -51,7 +51,7 @@ pub(crate) fn episodes(episodes: &[EpisodeInfo], style: OutputStyle) -> String {
 /// The output of `episode info`, and of each change.
 pub(crate) fn episode(it: &EpisodeInfo) -> String {
     let state = match it.state.as_str() {
-        "public" if it.source == "upload" => format!("public since {}", utc(it.start_ms)),
+        "public" if it.expires_ms == 0 => format!("public since {}", utc(it.start_ms)),
         "public" => format!("public until {}", utc(it.expires_ms)),
         "scheduled" => format!("public from {}", utc(it.start_ms)),
         "private" => "private, because the show is not published".into(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use utoipa::{
     Modify, PartialSchema, ToSchema,
     openapi::{
-        Content, InfoBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder, Schema,
+        Content, InfoBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder, Schema, Type,
         path::{Operation, ParameterBuilder, ParameterIn},
     },
 };
@@ -34,6 +34,7 @@ pub(crate) fn complete(document: &mut OpenApi) {
         if path.get.as_ref().is_some_and(returns_etag) {
             [&mut path.put, &mut path.patch, &mut path.delete].into_iter().flatten().for_each(add_if_match);
         }
+        [&mut path.post, &mut path.put, &mut path.patch, &mut path.delete].into_iter().flatten().for_each(add_confirm);
         let operations = [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete];
         for operation in operations.into_iter().flatten() {
             let responses = &mut operation.responses.responses;
@@ -45,6 +46,18 @@ pub(crate) fn complete(document: &mut OpenApi) {
 
 fn returns_etag(operation: &Operation) -> bool {
     matches!(operation.responses.responses.get("200"), Some(RefOr::T(response)) if response.headers.contains_key("ETag"))
+}
+
+fn add_confirm(operation: &mut Operation) {
+    let description = "`yes` confirms a change that takes a mount off air as a side effect, or loses something for good. \
+        With `ask`, any consequence makes the request fail with 409 and the code `unconfirmed`.";
+    let parameter = ParameterBuilder::new()
+        .name("Autoradio-Confirm")
+        .parameter_in(ParameterIn::Header)
+        .required(Required::False)
+        .description(Some(description))
+        .schema(Some(ObjectBuilder::new().schema_type(Type::String).enum_values(Some(["ask", "yes"]))));
+    operation.parameters.get_or_insert_default().push(RefOr::T(parameter.build()));
 }
 
 fn add_if_match(operation: &mut Operation) {

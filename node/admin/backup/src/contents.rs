@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use crate::{
     BackupError, import_record,
-    items::{Candidate, Content, Kind, Selection, State},
+    items::{Candidate, Content, Kind, Selection, State, parts_of_playlists},
 };
 
 /// The key by which the history recognizes returning listeners.
@@ -226,7 +226,8 @@ pub(crate) fn choose(
     run: u64,
 ) -> Result<(Vec<Candidate>, Vec<Candidate>), BackupError> {
     let place = format!("run {run} of the backup");
-    let (included, excluded) = (with_parts(&items, only, &place)?, with_parts(&items, except, &place)?);
+    let (mut included, excluded) = (with_parts(&items, only, &place)?, with_parts(&items, except, &place)?);
+    included.extend(parts_of_playlists(&items, &included));
     let (mut chosen, mut left_out) = (Vec::new(), Vec::new());
     for (at, item) in items.into_iter().enumerate().filter(|(at, _)| only.is_empty() || included.contains(at)) {
         if excluded.contains(&at) { left_out.push(item) } else { chosen.push(item) }

@@ -40,7 +40,8 @@ class LibraryCase(support.BrowserTest):
 
     def api(self, path, method="GET", body=None):
         content = None if body is None else json.dumps(body).encode()
-        status, _, reply = self.cluster.request(f"/api/v1/{path}", 1, method, self.login | support.JSON, content)
+        headers = self.login | support.JSON | {"Autoradio-Confirm": "yes"}
+        status, _, reply = self.cluster.request(f"/api/v1/{path}", 1, method, headers, content)
         self.assertLess(status, 300, reply)
         return json.loads(reply)
 

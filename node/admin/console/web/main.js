@@ -1,8 +1,9 @@
 // Starts the console, and switches between the login page and the pages behind it.
 
-import { ApiError, api, errorText } from "./lib/api.js";
+import { ApiError, api, errorText, onConsequences } from "./lib/api.js";
 import { backgroundWork } from "./lib/background.js";
 import { connectionEvents, endSession, watchConnection } from "./lib/connection.js";
+import { consequencesDialog } from "./lib/dialog.js";
 import { fill } from "./lib/dom.js";
 import { isDj, isLoggedIn, session, sessionEvents, setSession } from "./lib/session.js";
 import { watchStatus } from "./lib/status.js";
@@ -105,5 +106,6 @@ addEventListener("hashchange", event => {
   location.reload();
 });
 applyTheme();
+onConsequences(consequencesDialog);
 watchConnection();
 await start();

@@ -21,6 +21,7 @@ use autoradio_proto::{
         BinRequest, ItemInfo, ItemsReply,
         bin_server::{Bin, BinServer},
     },
+    consent::Consent,
     failure,
 };
 use autoradio_text::Action;
@@ -30,6 +31,7 @@ use tonic::{Request, Response, Status};
 use crate::{
     AdminService, Context, NodeHandle,
     backup::restore_writer,
+    consequences,
     error::{from_backup, from_raft, from_refusal},
     mounts,
 };
@@ -80,11 +82,15 @@ fn skip_older(items: &mut [Candidate], is_by_id: &[bool]) {
     }
 }
 
+fn is_earlier_version(catalog: &Catalog, item: &Candidate) -> bool {
+    let Content::Item(Item::Track { id, track }) = &item.content else { return false };
+    catalog.library.tracks.get(id).is_some_and(|it| !it.has_file_of(track))
+}
+
 /// Skips the earlier versions of tracks, unless they were chosen by their ids. Restoring a folder must not undo uploads.
 fn skip_earlier_versions(catalog: &Catalog, items: &mut [Candidate], is_by_id: &[bool]) {
     for (item, _) in items.iter_mut().zip(is_by_id).filter(|(_, is_by_id)| !**is_by_id) {
-        let Content::Item(Item::Track { id, track }) = &item.content else { continue };
-        if item.state == State::Pending && catalog.library.tracks.get(id).is_some_and(|it| !it.has_file_of(track)) {
+        if item.state == State::Pending && is_earlier_version(catalog, item) {
             item.end(
                 State::Skipped,
                 format!("the track has newer audio; to return to this version, give its id {}", item.id()),
@@ -131,7 +137,8 @@ struct Chosen {
 }
 
 impl Chosen {
-    async fn of(context: &Context, asker: &Requester, request: BinRequest) -> Result<Self, Status> {
+    /// `with_parts` adds what the chosen playlists lack.
+    async fn of(context: &Context, asker: &Requester, request: BinRequest, with_parts: bool) -> Result<Self, Status> {
         mounts::catch_up(&context.raft).await;
         let read = context.raft.read_as(asker, |machine, who| Ok((Machine::clone(machine), who.clone()))).await;
         let (machine, who) = read.map_err(|refusal| from_refusal(&refusal))?;
@@ -150,7 +157,10 @@ impl Chosen {
                 .into_iter()
                 .map(|(id, it)| Candidate { bin_id: Some(*id), ..Candidate::of_item(it.item.clone()) });
             let all = Vec::from_iter(all);
-            let selection = Selection::of(&all, &request.items, "the bin").map_err(from_backup)?;
+            let mut selection = Selection::of(&all, &request.items, "the bin").map_err(from_backup)?;
+            if with_parts {
+                selection.all.extend(items::lacking_in_playlists(&catalog, &all, &selection.all));
+            }
             let chosen =
                 all.into_iter().enumerate().filter(|(at, _)| request.items.is_empty() || selection.all.contains(at));
             let (is_by_id, items) = chosen.map(|(at, item)| (selection.by_id.contains(&at), item)).unzip();
@@ -169,6 +179,7 @@ impl Chosen {
                     deleted_ms: Some(entry.deleted_ms),
                     deleted_by: entry.deleted_by.clone(),
                     expires_ms: self.keep_ms.map(|ms| entry.deleted_ms.saturating_add(ms)),
+                    is_earlier_version: is_earlier_version(&self.catalog, item),
                     ..item.info()
                 })
             };
@@ -204,7 +215,7 @@ async fn remove(context: &Context, asker: &Requester, ids: BTreeSet<BinId>) -> R
 impl Bin for AdminService {
     async fn list_bin(&self, request: Request<BinRequest>) -> Result<Response<ItemsReply>, Status> {
         let asker = Requester::of(&request);
-        Chosen::of(&self.for_viewer(&asker).await?, &asker, request.into_inner()).await?.reply().await
+        Chosen::of(&self.for_viewer(&asker).await?, &asker, request.into_inner(), false).await?.reply().await
     }
 
     async fn restore_from_bin(&self, request: Request<BinRequest>) -> Result<Response<ItemsReply>, Status> {
@@ -214,7 +225,7 @@ impl Bin for AdminService {
             return Err(failure::invalid("name the items to restore, or the time since which they were deleted"));
         }
         let texts = request.items.clone();
-        let mut chosen = Chosen::of(&context, &asker, request).await?;
+        let mut chosen = Chosen::of(&context, &asker, request, true).await?;
         let named = Selection::named(&chosen.items, &texts);
         for (at, item) in chosen.items.iter_mut().enumerate() {
             if matches!(item.kind, Kind::Mount | Kind::Dj) && !named.contains(&at) {
@@ -223,9 +234,19 @@ impl Bin for AdminService {
         }
         skip_earlier_versions(&chosen.catalog, &mut chosen.items, &chosen.is_by_id);
         skip_older(&mut chosen.items, &chosen.is_by_id);
-        let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };
-        let writer = restore_writer(&context.raft, &asker);
-        (chosen.items, _) = items::restore(&context.backup, writer, restoration).await.map_err(from_backup)?;
+        let restore = |items, is_dry_run| {
+            items::restore(
+                &context.backup,
+                restore_writer(&context.raft, &asker),
+                Restoration { items, saved: None, is_dry_run },
+            )
+        };
+        if !is_dry_run && asker.consent != Consent::Yes {
+            let before = mounts::current(&context.raft).await?;
+            let (_, after) = restore(chosen.items.clone(), true).await.map_err(from_backup)?;
+            consequences::check(&context, &asker, before, after).await?;
+        }
+        (chosen.items, _) = restore(std::mem::take(&mut chosen.items), is_dry_run).await.map_err(from_backup)?;
         let noted = Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await;
         noted.map_err(|status| if is_dry_run { status } else { failure::after("the items are restored", &status) })?;
         for item in chosen.items.iter_mut().filter(|item| item.state == State::Present) {
@@ -237,8 +258,13 @@ impl Bin for AdminService {
     async fn empty_bin(&self, request: Request<BinRequest>) -> Result<Response<ItemsReply>, Status> {
         let (asker, request) = (Requester::of(&request), request.into_inner());
         let (context, is_dry_run) = (self.for_viewer(&asker).await?, request.dry_run);
-        let chosen = Chosen::of(&context, &asker, request).await?;
+        let chosen = Chosen::of(&context, &asker, request, false).await?;
         if !is_dry_run {
+            let mut after = chosen.catalog.clone();
+            for id in chosen.items.iter().filter_map(|item| item.bin_id) {
+                after.bin.entries.remove(&id);
+            }
+            consequences::check(&context, &asker, chosen.catalog.clone(), after).await?;
             remove(&context, &asker, chosen.items.iter().filter_map(|item| item.bin_id).collect()).await?;
         }
         chosen.reply().await

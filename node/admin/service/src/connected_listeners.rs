@@ -48,7 +48,7 @@ impl AdminService {
     pub async fn dismiss_lost_source(&self, caller: &Requester, mount: &str) -> Result<(), Status> {
         let (context, name) = self.for_existing_mount(caller, mount).await?;
         let now_ms = context.clock.now_ms();
-        let dismissed = crate::mounts::change(&context.raft, caller, &name, |mount| {
+        let dismissed = crate::mounts::change(&context, caller, &name, |mount| {
             mount.dismissed_ms = Some(now_ms);
             Ok(())
         });

@@ -2,7 +2,7 @@
 
 mod session;
 
-use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_proto::{
     admin::{DjInfo, DjSettings, EditDjRequest},
@@ -19,7 +19,7 @@ use super::{context::Context, if_match::IfMatch, mounts, settings::check_usernam
 
 /// Adds a DJ. Returns the DJ, the updated mount and the generated password.
 pub(super) async fn create(
-    raft: &RaftHandle,
+    context: &Context,
     asker: &Requester,
     name: &MountName,
     info: DjInfo,
@@ -27,7 +27,7 @@ pub(super) async fn create(
     check_username(&info.name).map_err(|reason| failure::invalid(InvalidValue::from(reason).in_field("name")))?;
     let (password, password_hash) = password::generate()?;
     let dj = changed(Dj { password_hash, ..Dj::default() }, &info.to_settings(), &[]).map_err(failure::invalid)?;
-    let mount = mounts::change(raft, asker, name, |mount| {
+    let mount = mounts::change(context, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
             return Err(invalid!("{name} already has a user named {}", info.name).in_field("name"));
         }
@@ -40,14 +40,14 @@ pub(super) async fn create(
 
 /// Changes a DJ's settings. Returns the DJ and the updated mount.
 pub(super) async fn edit(
-    raft: &RaftHandle,
+    context: &Context,
     asker: &Requester,
     name: &MountName,
     edit: &EditDjRequest,
     expected: &IfMatch,
 ) -> Result<(DjInfo, Mount), Status> {
     let settings = edit.settings.clone().unwrap_or_default();
-    let mount = mounts::try_change(raft, asker, name, |mount| {
+    let mount = mounts::try_change(context, asker, name, |mount| {
         let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
         expected.check(&ETag::of_dj(&describe(mount, &edit.name, dj, false)))?;
         let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
@@ -56,7 +56,7 @@ pub(super) async fn edit(
     });
     let mount = mount.await?;
     let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
-    let is_on_air = raft.catalog().origins.get(name).is_some_and(|claim| claim.origin.dj == edit.name);
+    let is_on_air = context.raft.catalog().origins.get(name).is_some_and(|claim| claim.origin.dj == edit.name);
     Ok((describe(&mount, &edit.name, dj, is_on_air), mount))
 }
 
@@ -96,13 +96,13 @@ pub(super) async fn list(context: &Context, name: &MountName, mount: &Mount) -> 
 /// Deletes a DJ, also from their shows. The node that the DJ is connected to closes the connection when it applies the
 /// change.
 pub(super) async fn delete(
-    raft: &RaftHandle,
+    context: &Context,
     asker: &Requester,
     name: &MountName,
     dj: &str,
     expected: &IfMatch,
 ) -> Result<(), Status> {
-    let deleted = mounts::try_change(raft, asker, name, |mount| {
+    let deleted = mounts::try_change(context, asker, name, |mount| {
         // Released versions report a missing DJ as an invalid argument, on which radioctl's exit code depends.
         let stored = mount.djs.get(dj).ok_or_else(|| failure::invalid(no_dj(name, dj).message()))?;
         expected.check(&ETag::of_dj(&describe(mount, dj, stored, false)))?;
@@ -114,11 +114,11 @@ pub(super) async fn delete(
 }
 
 /// Disconnects the current source, whichever node it is connected to. Returns a description of that source.
-pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName) -> Result<String, Status> {
-    raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
-    let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_stand_in());
+pub(super) async fn kick(context: &Context, asker: &Requester, name: &MountName) -> Result<String, Status> {
+    context.raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
+    let claim = context.raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_stand_in());
     let claim = claim.ok_or_else(|| failure::conflict(format!("{name} has no source")))?;
-    let kicked = mounts::change(raft, asker, name, |mount| {
+    let kicked = mounts::change(context, asker, name, |mount| {
         mount.kicked_epoch = claim.epoch;
         Ok(())
     });
@@ -129,16 +129,16 @@ pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName)
 
 /// Puts a DJ or the mount's own user on air, either immediately or as soon as their source connects.
 pub(super) async fn take_over(
-    raft: &RaftHandle,
+    context: &Context,
     asker: &Requester,
     name: &MountName,
     user: &str,
 ) -> Result<(), Status> {
-    let now_ms = raft.clock().now_ms();
-    let stored = mounts::get(raft, name).await?.0;
+    let now_ms = context.raft.clock().now_ms();
+    let stored = mounts::get(&context.raft, name).await?.0;
     let is_scheduled = DjTimes::of(&stored, user).is_some_and(|times| times.is_scheduled());
-    let zone = if is_scheduled { shows::time_zone(raft).await? } else { TimeZone::UTC };
-    let given = mounts::change(raft, asker, name, |mount| {
+    let zone = if is_scheduled { shows::time_zone(&context.raft).await? } else { TimeZone::UTC };
+    let given = mounts::change(context, asker, name, |mount| {
         let dj = match DjTimes::of(mount, user) {
             Some(times) if matches!(times.access(&zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",

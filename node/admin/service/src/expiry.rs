@@ -111,23 +111,7 @@ pub(crate) async fn after_mounts(context: &Context, mut mounts: Vec<MountName>, 
     });
     let time_ms = context.history.calendar().now_ms + DELAY_MS;
     let expiring = recordings(context, mounts, time_ms, Instant::now() + COUNT_TIMEOUT).await;
-    expiring
-        .iter()
-        .map(|what| announce(what, time_ms, "the mount's retention"))
-        .chain(after_episodes(context, before).await)
-        .collect()
-}
-
-/// The warning for the episodes that a change of a show or a mount has just given up.
-pub(crate) async fn after_episodes(context: &Context, before: &Catalog) -> Option<String> {
-    let (after, time_ms) = (context.raft.catalog(), context.history.calendar().now_ms + DELAY_MS);
-    let zone = crate::shows::time_zone(&context.raft).await.ok()?;
-    let what = match expired_count(&after, &zone, time_ms).saturating_sub(expired_count(before, &zone, time_ms)) {
-        0 => return None,
-        1 => "the files of 1 episode or upload".into(),
-        count => format!("the files of {count} episodes and uploads"),
-    };
-    Some(announce(&what, time_ms, "the show's expiry"))
+    expiring.iter().map(|what| announce(what, time_ms, "the mount's retention")).collect()
 }
 
 /// Describes the data that has expired under the current settings and the current clock.

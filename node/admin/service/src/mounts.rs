@@ -11,9 +11,12 @@ use autoradio_proto::failure;
 use autoradio_settings::{ETag, Resource};
 use autoradio_text::{Action, InvalidValue, advise};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tonic::Status;
 
 use super::{
+    Context,
+    consequences::{self, Change},
     error::{from_raft, from_refusal, no_mount},
     if_match::IfMatch,
 };
@@ -68,22 +71,44 @@ pub(super) fn put(name: &MountName, mount: &Mount) -> Op {
 
 /// Proposes a transaction and returns whether its comparisons succeeded. The comparisons must fail if an edited key has
 /// changed since it was read. Stored fields that a later version wrote are preserved.
-pub(super) async fn transact(raft: &RaftHandle, caller: &Requester, mut txn: TxnRequest) -> Result<bool, Status> {
-    for op in &mut txn.success {
-        if let Op::Put(put) = op {
-            raft.read(|machine| machine.keep_unknown_fields(put)).map_err(|refusal| from_refusal(&refusal))?;
-        }
-    }
-    let proposed = raft.propose_as(caller, Command::Txn(txn)).await.map_err(|error| from_raft(&error))?;
+pub(super) async fn transact(raft: &RaftHandle, caller: &Requester, txn: TxnRequest) -> Result<bool, Status> {
+    let proposed = raft.propose_as(caller, with_unknown_fields(raft, txn)?).await.map_err(|error| from_raft(&error))?;
     match proposed.response {
         Response::Txn { succeeded, .. } => Ok(succeeded),
         other => Err(Status::internal(format!("unexpected response to a transaction: {other:?}"))),
     }
 }
 
+fn with_unknown_fields(raft: &RaftHandle, mut txn: TxnRequest) -> Result<Command, Status> {
+    for op in &mut txn.success {
+        if let Op::Put(put) = op {
+            raft.read(|machine| machine.keep_unknown_fields(put)).map_err(|refusal| from_refusal(&refusal))?;
+        }
+    }
+    Ok(Command::Txn(txn))
+}
+
+/// Like [`transact`], for mounts. It checks the consequences, and keeps uploaded files with their broadcasts.
+pub(super) async fn write(context: &Context, caller: &Requester, txn: TxnRequest) -> Result<bool, Status> {
+    let (raft, before) = (&context.raft, context.raft.catalog());
+    if !consequences::propose(context, caller, with_unknown_fields(raft, txn)?).await? {
+        return Ok(false);
+    }
+    let clock = consequences::clock(context).await;
+    for write in consequences::carried_uploads(Change { before: &before, after: &raft.catalog(), clock: &clock }) {
+        let failed = |status| failure::after("the show is saved without moving its uploaded files", &status);
+        let proposed =
+            raft.propose_as(caller, Command::Library(write)).await.map_err(|error| failed(from_raft(&error)))?;
+        if !matches!(proposed.response, Response::Txn { succeeded: true, .. }) {
+            return Err(failed(Status::aborted("somebody changed one of them at the same time")));
+        }
+    }
+    Ok(true)
+}
+
 /// Creates a mount. Fails if it already exists.
 pub(super) async fn create(
-    raft: &RaftHandle,
+    context: &Context,
     caller: &Requester,
     name: &MountName,
     mount: &Mount,
@@ -93,7 +118,7 @@ pub(super) async fn create(
         success: vec![put(name, mount)],
         failure: vec![],
     };
-    if transact(raft, caller, txn).await? {
+    if write(context, caller, txn).await? {
         return Ok(());
     }
     Err(failure::exists(advise!(Action::ShowMount.on(name), "{name} already exists")))
@@ -101,7 +126,7 @@ pub(super) async fn create(
 
 /// Deletes a mount, and with it the claim of its source.
 pub(super) async fn delete(
-    raft: &RaftHandle,
+    context: &Context,
     caller: &Requester,
     name: &MountName,
     expected: &IfMatch,
@@ -109,7 +134,7 @@ pub(super) async fn delete(
     let delete_if = |result, target| {
         let delete = Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() });
         let compare = vec![compare(name.key(), result, target)];
-        transact(raft, caller, TxnRequest { compare, success: vec![delete], failure: vec![] })
+        write(context, caller, TxnRequest { compare, success: vec![delete], failure: vec![] })
     };
     // An unconditional delete does not read the mount, so it also removes one that cannot be parsed.
     if expected.is_any() {
@@ -117,7 +142,7 @@ pub(super) async fn delete(
         return if existed { Ok(()) } else { Err(no_mount(name.as_str())) };
     }
     for _ in 0..ATTEMPTS_MAX {
-        let (mount, revision) = get(raft, name).await?;
+        let (mount, revision) = get(&context.raft, name).await?;
         expected.check(&etag(&mount))?;
         if delete_if(CompareResult::Equal, CompareTarget::Mod(revision)).await? {
             return Ok(());
@@ -144,21 +169,31 @@ fn read_local(raft: &RaftHandle, name: &MountName) -> Result<(Mount, Revision), 
 
 /// Reads a mount, applies `change` and writes it back. Retries after a concurrent change.
 pub(super) async fn change(
-    raft: &RaftHandle,
+    context: &Context,
     caller: &Requester,
     name: &MountName,
     change: impl Fn(&mut Mount) -> Result<(), InvalidValue>,
 ) -> Result<Mount, Status> {
-    try_change(raft, caller, name, |mount| change(mount).map_err(failure::invalid)).await
+    try_change(context, caller, name, |mount| change(mount).map_err(failure::invalid)).await
 }
 
 /// Like [`change`], for a change that chooses its own status. The write succeeds only if the stored mount is still the
 /// one that `change` saw.
 pub(super) async fn try_change(
-    raft: &RaftHandle,
+    context: &Context,
     caller: &Requester,
     name: &MountName,
     change: impl Fn(&mut Mount) -> Result<(), Status>,
+) -> Result<Mount, Status> {
+    rewrite(&context.raft, name, change, |txn| Box::pin(write(context, caller, txn))).await
+}
+
+/// Like [`try_change`], with the function that proposes the transaction.
+pub(super) async fn rewrite<'a>(
+    raft: &RaftHandle,
+    name: &MountName,
+    change: impl Fn(&mut Mount) -> Result<(), Status>,
+    propose: impl Fn(TxnRequest) -> BoxFuture<'a, Result<bool, Status>>,
 ) -> Result<Mount, Status> {
     for _ in 0..ATTEMPTS_MAX {
         let (mut mount, revision) = get(raft, name).await?;
@@ -170,7 +205,7 @@ pub(super) async fn try_change(
             success: vec![put(name, &mount)],
             failure: vec![],
         };
-        if transact(raft, caller, txn).await? {
+        if propose(txn).await? {
             return Ok(mount);
         }
     }

@@ -151,7 +151,7 @@ impl Admin for AdminService {
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
         let had_music = context.raft.catalog().library.tracks.values().any(|it| it.mount.as_ref() == Some(&name));
-        mounts::create(&context.raft, &asker, &name, &mount).await?;
+        mounts::create(&context, &asker, &name, &mount).await?;
         let mut info = info(&context, &name, &mount);
         info.warnings.extend(had_music.then(|| {
             format!("The music of the deleted {name} now belongs to /admin/deleted{name}. An owner can give it to this mount.")
@@ -203,19 +203,16 @@ impl Admin for AdminService {
             return Ok(Response::new(info(&context, &name, &mount)));
         }
         let before = context.raft.catalog();
-        let mount = mounts::try_change(&context.raft, &asker, &name, |mount| {
+        let mount = mounts::try_change(&context, &asker, &name, |mount| {
             expected.check(&mounts::etag(mount))?;
             edit(mount).map_err(failure::invalid)
         });
         let mount = mount.await?;
         // Only a request that sets the same fallbacks again, and changes nothing else, asks for the withheld ones.
         if !settings.fallback.is_empty() && before.mounts.get(&name).is_some_and(|old| **old == mount) {
-            Box::pin(crate::fallback_grants::renew(&context.raft, &asker, &name, &mount)).await?;
+            Box::pin(crate::fallback_grants::renew(&context, &asker, &name, &mount)).await?;
         }
         let mut info = info(&context, &name, &mount);
-        if mount.has_listener_rules() || before.mounts.get(&name).is_some_and(|old| old.has_listener_rules()) {
-            info.warnings.extend(crate::fallback_grants::withdrawn(&context.raft, &asker, &before).await);
-        }
         info.warnings.extend(Box::pin(crate::expiry::after_mounts(&context, vec![name], &before)).await);
         Ok(Response::new(info))
     }
@@ -224,7 +221,7 @@ impl Admin for AdminService {
         let (asker, name) = (Requester::of(&request), parse(&request.get_ref().name)?);
         let context = self.for_mount(&asker, &name).await?;
         let before = context.raft.catalog();
-        mounts::delete(&context.raft, &asker, &name, &IfMatch::of(&request)).await?;
+        mounts::delete(&context, &asker, &name, &IfMatch::of(&request)).await?;
         let bin_ids = bin::ids_since(&context.raft, &before, |item| matches!(item, Item::Mount(it) if it.name == name));
         Ok(Response::new(DeleteMountReply { bin_ids }))
     }
@@ -236,7 +233,7 @@ impl Admin for AdminService {
         let (asker, name) = (Requester::of(&request), parse(&request.into_inner().name)?);
         let context = self.for_mount(&asker, &name).await?;
         let (password, hash) = password::generate()?;
-        let mount = mounts::change(&context.raft, &asker, &name, |mount| {
+        let mount = mounts::change(&context, &asker, &name, |mount| {
             mount.password_hash.clone_from(&hash);
             // Invalidate earlier logins, which disconnects the sources that used the old password.
             mount.logins_from = u64::try_from(context.raft.catalog().revision).unwrap_or_default() + 1;
@@ -269,7 +266,7 @@ impl Admin for AdminService {
         let (asker, CreateDjRequest { mount: name, dj }) = (Requester::of(&request), request.into_inner());
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
-        let (dj, mount, password) = djs::create(&context.raft, &asker, &name, dj.unwrap_or_default()).await?;
+        let (dj, mount, password) = djs::create(&context, &asker, &name, dj.unwrap_or_default()).await?;
         Ok(Response::new(DjReply { dj: Some(dj), password, mount: Some(info(&context, &name, &mount)) }))
     }
 
@@ -284,7 +281,7 @@ impl Admin for AdminService {
         let (asker, expected, edit) = (Requester::of(&request), IfMatch::of(&request), request.into_inner());
         let name = parse(&edit.mount)?;
         let context = self.for_mount(&asker, &name).await?;
-        let (dj, mount) = djs::edit(&context.raft, &asker, &name, &edit, &expected).await?;
+        let (dj, mount) = djs::edit(&context, &asker, &name, &edit, &expected).await?;
         Ok(Response::new(DjReply { dj: Some(dj), password: String::new(), mount: Some(info(&context, &name, &mount)) }))
     }
 
@@ -294,7 +291,7 @@ impl Admin for AdminService {
         let name = parse(&mount)?;
         let context = self.for_mount(&asker, &name).await?;
         let before = context.raft.catalog();
-        djs::delete(&context.raft, &asker, &name, &dj, &expected).await?;
+        djs::delete(&context, &asker, &name, &dj, &expected).await?;
         let is_it = |item: &Item| matches!(item, Item::Dj(it) if it.mount == name && it.name == dj);
         Ok(Response::new(DeleteDjReply { bin_ids: bin::ids_since(&context.raft, &before, is_it) }))
     }
@@ -302,14 +299,14 @@ impl Admin for AdminService {
     async fn kick_source(&self, request: Request<KickSourceRequest>) -> Result<Response<KickSourceReply>, Status> {
         let (asker, name) = (Requester::of(&request), parse(&request.into_inner().mount)?);
         let context = self.for_mount(&asker, &name).await?;
-        let source = djs::kick(&context.raft, &asker, &name).await?;
+        let source = djs::kick(&context, &asker, &name).await?;
         Ok(Response::new(KickSourceReply { source }))
     }
 
     async fn take_over(&self, request: Request<TakeOverRequest>) -> Result<Response<TakeOverReply>, Status> {
         let (asker, TakeOverRequest { mount, user }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
-        djs::take_over(&self.for_mount(&asker, &name).await?.raft, &asker, &name, &user).await?;
+        djs::take_over(&self.for_mount(&asker, &name).await?, &asker, &name, &user).await?;
         Ok(Response::new(TakeOverReply { open_ms: Takeover::OPEN_MS }))
     }
 
@@ -367,7 +364,7 @@ impl Admin for AdminService {
             (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
         let context = self.for_mount(&asker, &name).await?;
-        accounts::add(&context.raft, &asker, &name, listeners, replace).await.map(Response::new)
+        accounts::add(&context, &asker, &name, listeners, replace).await.map(Response::new)
     }
 
     async fn list_listeners(

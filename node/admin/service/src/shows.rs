@@ -115,8 +115,7 @@ async fn change_show(
     let before = (!show.is_empty()).then(|| find(&name, &stored, show).cloned()).transpose()?;
     let new_id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);
     let id = before.as_ref().map_or(new_id, |show| show.id);
-    let earlier = context.raft.catalog();
-    let changed = mounts::try_change(&context.raft, asker, &name, |mount| {
+    let changed = mounts::try_change(context, asker, &name, |mount| {
         if before.is_none() {
             mount.shows.push(Show { id, ..Show::default() });
         }
@@ -128,11 +127,10 @@ async fn change_show(
     let reply = compute(context, move |view| {
         let schedule = Schedule { view, name: &name, mount: &mount, zone: &clock.zone, now_ms: clock.now_ms };
         let show = mount.show(id);
-        let warnings = warnings::after_change(&schedule, before.as_ref(), show);
+        let warnings = show.map(|show| warnings::after_change(&schedule, before.as_ref(), show)).unwrap_or_default();
         PutShowReply { show: show.map(|show| schedule.show(show)), warnings }
     });
     let mut reply = reply.await?;
-    reply.warnings.extend(crate::expiry::after_episodes(context, &earlier).await);
     if let Some(info) = &mut reply.show {
         add_feed_problems(context, &view_now(context), info).await?;
     }
@@ -200,7 +198,7 @@ impl Shows for AdminService {
         let context = self.for_mount(&asker, &name).await?;
         let deleted = find(&name, &mounts::get(&context.raft, &name).await?.0, &request.show)?.clone();
         let before = context.raft.catalog();
-        let changed = mounts::try_change(&context.raft, &asker, &name, |mount| {
+        let changed = mounts::try_change(&context, &asker, &name, |mount| {
             let show = find(&name, mount, &deleted.id.to_string())?;
             check_version(&expected, mount, show)?;
             if let Some(repeat) = mount.shows.iter().find(|other| other.repeat_of() == Some(show.id)) {
@@ -213,9 +211,10 @@ impl Shows for AdminService {
             mount.shows.retain(|show| show.id != deleted.id);
             Ok(())
         });
-        let warnings = warnings::about_djs(&changed.await?, Some(&deleted), None);
+        changed.await?;
         let is_it = |item: &Item| matches!(item, Item::Show(it) if it.mount == name && it.show.id == deleted.id);
-        Ok(Response::new(DeleteShowReply { warnings, bin_ids: crate::bin::ids_since(&context.raft, &before, is_it) }))
+        let bin_ids = crate::bin::ids_since(&context.raft, &before, is_it);
+        Ok(Response::new(DeleteShowReply { warnings: Vec::new(), bin_ids }))
     }
 
     async fn list_shows(&self, request: Request<ListShowsRequest>) -> Result<Response<ListShowsReply>, Status> {

@@ -38,6 +38,10 @@ impl VisibleMounts {
         raft.read_as(asker, Self::of_caller).await.map_err(|refusal| from_refusal(&refusal))
     }
 
+    pub(crate) fn is_all(&self) -> bool {
+        self.scopes.is_none()
+    }
+
     pub(crate) fn includes(&self, mount: &str) -> bool {
         self.scopes.as_ref().is_none_or(|scopes| scopes.iter().any(|scope| scope.includes(mount)))
     }

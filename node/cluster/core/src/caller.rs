@@ -2,6 +2,7 @@
 //! admin socket share this code.
 
 use autoradio_machine::{Caller, CallerIdentity, Credentials, LogIndex, MountName, login::SecretHash};
+use autoradio_proto::consent::Consent;
 use autoradio_runtime::accounts;
 use axum::http::{
     Extensions, HeaderMap,
@@ -40,6 +41,8 @@ pub struct Requester {
     /// The log entry that issued the token. The token is unknown on this node until that entry is applied.
     pub(crate) token_index: LogIndex,
     pub(crate) from: String,
+    /// Their position on the consequences of a change. Only the admin service checks those.
+    pub consent: Consent,
 }
 
 impl Requester {
@@ -56,6 +59,11 @@ impl Requester {
         if let Some(requester) = extensions.get::<Self>() {
             return requester.clone();
         }
+        let consent = headers.get(Consent::HEADER).and_then(|value| Consent::named(value.as_bytes()));
+        Self { consent: consent.unwrap_or_default(), ..Self::of_credentials(extensions, headers) }
+    }
+
+    fn of_credentials(extensions: &Extensions, headers: &HeaderMap) -> Self {
         if let Some(SocketUser(user)) = extensions.get() {
             // A user who can open the admin socket has all rights, regardless of other credentials.
             return Self::trusted(user, "admin socket");
@@ -98,6 +106,12 @@ impl Requester {
         Some(Self { credentials: Credentials::RequiredToken(hash), ..self })
     }
 
+    /// This caller with another position on consequences.
+    #[must_use]
+    pub fn with_consent(&self, consent: Consent) -> Self {
+        Self { consent, ..self.clone() }
+    }
+
     /// An anonymous caller at the address `from`.
     #[must_use]
     pub fn at(from: impl Into<String>) -> Self {
@@ -110,14 +124,15 @@ impl Requester {
         Self { credentials: Credentials::Trusted(name.into()), from: from.into(), ..Self::default() }
     }
 
-    /// A control panel at the address `from` that has presented the password of `mount`.
+    /// A control panel at the address `from` that has presented the password of `mount`. It has no way to confirm.
     #[must_use]
     pub fn panel(mount: MountName, from: impl Into<String>) -> Self {
-        Self { credentials: Credentials::Panel(mount), from: from.into(), ..Self::default() }
+        Self { credentials: Credentials::Panel(mount), from: from.into(), consent: Consent::Yes, ..Self::default() }
     }
 
     /// Combines the verified identity with the caller's address and the current time.
-    pub(crate) fn caller(&self, who: CallerIdentity) -> Caller {
+    #[must_use]
+    pub fn caller(&self, who: CallerIdentity) -> Caller {
         let now_ms = jiff::Timestamp::now().as_millisecond();
         Caller { who, from: self.from.clone(), at_ms: u64::try_from(now_ms).unwrap_or(0) }
     }

@@ -1,6 +1,6 @@
 //! The broadcasts of one show.
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use autoradio_machine::show::{DateChange, Recurrence, Show, Times};
 use jiff::{
@@ -70,6 +70,33 @@ pub fn broadcast_at<'a>(show: &'a Show, zone: &TimeZone, regular_start: DateTime
     let in_week = show.times.slots.iter().map(|slot| calendar::in_week(*slot, date));
     let longest = in_week.filter(|local| local.start == regular_start).max_by_key(|local| local.end)?;
     runs_on(&show.times, date).then(|| Broadcast::new(show, zone, &longest))
+}
+
+/// The regular start that takes the place of `start` when a show's times change from the first to the second. That is
+/// the nearest new one of the same date, or else of the next or previous date, or else of the same week. A show that runs once has only one.
+#[must_use]
+pub fn counterpart([old, new]: [&Show; 2], zone: &TimeZone, start: DateTime) -> Option<DateTime> {
+    if broadcast_at(new, zone, start).is_some() {
+        return Some(start);
+    }
+    let only_in = |show: &Show, other: &Show, dates: &Range<Date>| {
+        let starts = show.times.slots.iter().flat_map(|slot| calendar::occurrences(*slot, dates)).map(|it| it.start);
+        let is_own = |it: &DateTime| dates.contains(&it.date()) && runs_on(&show.times, it.date());
+        BTreeSet::from_iter(starts.filter(|it| is_own(it) && broadcast_at(other, zone, *it).is_none()))
+    };
+    let days = |first: Date, count: i64| first..add_days(first, count);
+    let around = |count: i64| days(add_days(start.date(), -count), 2 * count + 1);
+    let week = days(monday_of(start.date()), 7);
+    let is_once = [old, new].iter().all(|show| show.times.runs == Recurrence::Once);
+    let wider = if is_once { (days(old.times.from, 7), days(new.times.from, 7)) } else { (week.clone(), week) };
+    [(around(0), around(0)), (around(2), around(1)), wider].iter().find_map(|(old_dates, new_dates)| {
+        let (left, added) = (only_in(old, new, old_dates), only_in(new, old, new_dates));
+        if left.len() == added.len() {
+            return left.iter().zip(&added).find(|(from, _)| **from == start).map(|(_, to)| *to);
+        }
+        let nearest = *added.iter().rev().min_by_key(|it| it.duration_since(start).abs())?;
+        (left.iter().min_by_key(|it| it.duration_since(nearest).abs()) == Some(&start)).then_some(nearest)
+    })
 }
 
 /// The broadcasts of a show that overlap `during`, by their start. Cancelled ones are included, at their regular time.

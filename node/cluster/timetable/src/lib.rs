@@ -12,7 +12,7 @@ mod tests;
 mod timetable;
 mod zone;
 
-pub use broadcast::{Broadcast, all_broadcasts, broadcast_at, broadcasts};
+pub use broadcast::{Broadcast, all_broadcasts, broadcast_at, broadcasts, counterpart};
 pub use calendar::{add_days, daily_times, day_ms, in_week, local_time};
 pub use dj::{Access, DjTimes, EARLY_MS};
 pub use playlist::{airings, due_periods, is_due};

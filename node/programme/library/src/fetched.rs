@@ -188,6 +188,7 @@ impl Placement {
             path: self.path.clone(),
             bytes,
             key: String::new(),
+            replacing: crate::Replacing::default(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Finds tracks by their path or their file, without visiting all. This module does no IO.
+//! Finds tracks by their path, their folder or their file, without visiting all. This module does no IO.
 
 use std::{
     collections::BTreeSet,
@@ -7,18 +7,23 @@ use std::{
 };
 
 use autoradio_machine::{
-    MountName, SharedMap,
+    Catalog, MountName, SharedMap,
+    bin::{BinEntry, BinId, Item},
     library::{Library, Track, TrackId},
 };
 use autoradio_text::unicode;
+use imbl::ordmap::DiffItem;
 
 /// An index of the tracks. Each search first adds the changes since the previous one.
 #[derive(Default)]
 pub struct TrackIndex {
     /// The tracks that `entries` describes.
     tracks: SharedMap<TrackId, Arc<Track>>,
-    /// The keys of each track's paths, and of its SHA-256.
+    /// The keys of each track's paths, of their folders, and of its SHA-256.
     entries: BTreeSet<(u64, TrackId)>,
+    /// The same for the bin, without folders.
+    bin: SharedMap<BinId, Arc<BinEntry>>,
+    bin_entries: BTreeSet<(u64, BinId)>,
 }
 
 fn key(text: &str) -> u64 {
@@ -27,13 +32,23 @@ fn key(text: &str) -> u64 {
     hasher.finish()
 }
 
+fn own_keys(track: &Track) -> impl Iterator<Item = u64> {
+    track.paths.iter().chain([&track.sha256]).map(|text| key(text))
+}
+
+/// A folder's text ends with a slash, unlike any path.
 fn keys(track: Option<&Arc<Track>>) -> impl Iterator<Item = u64> {
-    track.into_iter().flat_map(|track| track.paths.iter().chain([&track.sha256])).map(|text| key(text))
+    let paths = track.into_iter().flat_map(|track| &track.paths);
+    let folders = paths.flat_map(|path| path.match_indices('/').map(|(at, _)| key(&path[..=at])));
+    track.into_iter().flat_map(|track| own_keys(track)).chain(folders)
+}
+
+fn binned_track(entry: &BinEntry) -> Option<(TrackId, &Arc<Track>)> {
+    if let Item::Track { id, track } = &entry.item { Some((*id, track)) } else { None }
 }
 
 impl TrackIndex {
-    /// The tracks of a mount, or the shared ones, that may have this text.
-    fn find<'a>(&mut self, library: &'a Library, mount: Option<&MountName>, text: &str) -> Vec<(TrackId, &'a Track)> {
+    fn update(&mut self, library: &Library) {
         for id in library.changed_tracks(&self.tracks) {
             for key in keys(self.tracks.get(&id)) {
                 self.entries.remove(&(key, id));
@@ -41,10 +56,21 @@ impl TrackIndex {
             self.entries.extend(keys(library.tracks.get(&id)).map(|key| (key, id)));
         }
         self.tracks = library.tracks.clone();
-        let key = key(text);
-        let entries = self.entries.range((key, TrackId(0))..=(key, TrackId(u64::MAX)));
-        let tracks = entries.filter_map(|(_, id)| Some((*id, &**library.tracks.get(id)?)));
-        tracks.filter(|(_, track)| track.mount.as_ref() == mount).collect()
+    }
+
+    fn ids(&self, key: u64) -> impl Iterator<Item = TrackId> {
+        self.entries.range((key, TrackId(0))..=(key, TrackId(u64::MAX))).map(|(_, id)| *id)
+    }
+
+    /// The tracks that may have this text.
+    fn find<'a>(&mut self, library: &'a Library, text: &str) -> Vec<(TrackId, &'a Track)> {
+        self.update(library);
+        self.ids(key(text)).filter_map(|id| Some((id, &**library.tracks.get(&id)?))).collect()
+    }
+
+    /// The tracks of all mounts that have this path.
+    pub(crate) fn all_at_path<'a>(&mut self, library: &'a Library, path: &str) -> Vec<(TrackId, &'a Track)> {
+        self.find(library, path).into_iter().filter(|(_, track)| track.has_path(path)).collect()
     }
 
     /// The tracks that belong to `mount` and have this path. Release 1.0.0 allowed several.
@@ -54,7 +80,7 @@ impl TrackIndex {
         mount: Option<&MountName>,
         path: &str,
     ) -> Vec<(TrackId, &'a Track)> {
-        self.find(library, mount, path).into_iter().filter(|(_, track)| track.has_path(path)).collect()
+        self.all_at_path(library, path).into_iter().filter(|(_, track)| track.mount.as_ref() == mount).collect()
     }
 
     /// The tracks that belong to `mount` and have this file.
@@ -64,7 +90,49 @@ impl TrackIndex {
         mount: Option<&MountName>,
         sha256: &str,
     ) -> Vec<(TrackId, &'a Track)> {
-        self.find(library, mount, sha256).into_iter().filter(|(_, track)| track.sha256 == sha256).collect()
+        let has_it = |track: &Track| track.sha256 == sha256 && track.mount.as_ref() == mount;
+        self.find(library, sha256).into_iter().filter(|(_, track)| has_it(track)).collect()
+    }
+
+    /// The tracks of all mounts in these folders and their subfolders. A track may come more than once.
+    pub fn in_folders<'a>(
+        &'a mut self,
+        library: &Library,
+        folders: &'a [String],
+    ) -> impl Iterator<Item = TrackId> + use<'a> {
+        if !folders.is_empty() {
+            self.update(library);
+        }
+        let index = &*self;
+        let has_all = folders.iter().any(String::is_empty);
+        let named =
+            folders.iter().filter(move |_| !has_all).flat_map(move |folder| index.ids(key(&format!("{folder}/"))));
+        index.tracks.keys().copied().take_while(move |_| has_all).chain(named)
+    }
+
+    /// The versions of deleted tracks that may have this path or SHA-256.
+    pub(crate) fn deleted_with<'a>(
+        &mut self,
+        catalog: &'a Catalog,
+        text: &str,
+    ) -> Vec<(TrackId, BinId, &'a Arc<Track>)> {
+        let entries = &catalog.bin.entries;
+        let keys = |entry: &BinEntry| Vec::from_iter(binned_track(entry).into_iter().flat_map(|(_, it)| own_keys(it)));
+        for change in self.bin.diff(entries) {
+            if let DiffItem::Remove(id, old) | DiffItem::Update { old: (id, old), .. } = change {
+                for key in keys(old) {
+                    self.bin_entries.remove(&(key, *id));
+                }
+            }
+            if let DiffItem::Add(id, new) | DiffItem::Update { new: (id, new), .. } = change {
+                self.bin_entries.extend(keys(new).into_iter().map(|key| (key, *id)));
+            }
+        }
+        self.bin = entries.clone();
+        let key = key(text);
+        let ids = self.bin_entries.range((key, BinId::FIRST_TRACK)..).take_while(|(other, _)| *other == key);
+        let versions = ids.filter_map(|(_, entry)| binned_track(entries.get(entry)?).map(|(id, it)| (id, *entry, it)));
+        versions.filter(|(id, ..)| !catalog.library.tracks.contains_key(id)).collect()
     }
 }
 

@@ -24,6 +24,7 @@ mod needed;
 mod publication;
 mod reread;
 pub mod retention;
+mod separation;
 mod spans;
 mod storing;
 pub mod tags;
@@ -53,7 +54,7 @@ pub use self::{
     kind::UNDO_MS,
     needed::{AudioUse, NeededAudio, audio_in_bin, needed_audio, referenced_audio},
     spans::{Span, Spans},
-    upload::{Receiver, Upload, UploadState},
+    upload::{Receiver, Replacing, Upload, UploadState},
     work::{Permission, Task, WorkPermit, share::Person},
 };
 use self::{cache::Cache, kind::Tracks, unfinished::PartialFiles, work::Work};
@@ -123,6 +124,11 @@ impl Library {
     #[must_use]
     pub fn context(&self) -> &Context {
         &self.0.files.ctx
+    }
+
+    /// Calls `search` with the index of the tracks. The first search builds it, so call this on a blocking thread.
+    pub fn with_index<T>(&self, search: impl FnOnce(&mut TrackIndex) -> T) -> T {
+        self.0.index.with(search)
     }
 
     /// The interface for hand-overs and backups.

@@ -1,5 +1,5 @@
-//! Reads the tracks from release 1.0.0 again, for their tags, covers, segue points and silences. The leader does that
-//! in the background, one track at a time.
+//! Reads the tracks from release 1.0.0 again, for their tags, covers, segue points and silences, and separates those
+//! that have several paths. The leader does that in the background, one track at a time.
 
 mod first_tags;
 
@@ -24,6 +24,10 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a track waits if its audio is out of reach.
 const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 
+fn needs_reading(track: &Track) -> bool {
+    track.sha256.is_empty() || track.paths.len() > 1
+}
+
 /// The tracks that have not been read again.
 #[derive(Default)]
 struct Unread {
@@ -36,7 +40,7 @@ impl Unread {
     /// Visits only the tracks that have changed.
     fn updated(mut self, library: library::Library) -> Self {
         for id in library.changed_tracks(&self.seen) {
-            if library.tracks.get(&id).is_some_and(|track| track.sha256.is_empty()) {
+            if library.tracks.get(&id).is_some_and(|track| needs_reading(track)) {
                 self.ids.insert(id);
             } else {
                 self.ids.remove(&id);
@@ -69,7 +73,7 @@ pub(crate) async fn run(library: &Library) {
             sleep(started.elapsed().min(IDLE_INTERVAL)).await;
         }
         if !unread.ids.is_empty() && raft.is_leader() {
-            tracing::info!(read = unread.ids.len() - failed, failed, "read the tags and segue points of older tracks");
+            tracing::info!(read = unread.ids.len() - failed, failed, "read older tracks again");
         }
         if failed > 0 {
             sleep(RETRY_INTERVAL).await;
@@ -78,10 +82,16 @@ pub(crate) async fn run(library: &Library) {
 }
 
 async fn read_in_turn(library: &Library, id: TrackId) -> Result<(), LibraryError> {
-    let Some(old) = library.0.track(id).filter(|track| track.sha256.is_empty()) else { return Ok(()) };
+    let Some(old) = library.0.track(id).filter(|track| needs_reading(track)) else { return Ok(()) };
     let person = Person { name: "the station".into(), dj: None };
     let task = Task { person, label: format!("reading {} again", old.path()), permission: None };
-    library.run_task(task, |permit| async move { library.0.read_again(&permit, id, &old).await }).await
+    let work = |permit: WorkPermit| async move {
+        if old.sha256.is_empty() {
+            library.0.read_again(&permit, id, &old).await?;
+        }
+        library.0.separate(&permit, id).await
+    };
+    library.run_task(task, work).await
 }
 
 /// The track with its edits recorded, unless its audio or its tags have changed since it was `old`.

@@ -46,7 +46,8 @@ impl Shared {
 
     /// Lists audio as discarded before it is stored. It thus expires if this node dies before it has written the index.
     pub(crate) async fn announce(&self, audio: AudioId) -> Result<(), LibraryError> {
-        self.write(|write, _| Ok(write.discard(audio, Some(audio.added_ms + UNDO_MS)))).await
+        let from_ms = audio.added_ms.max(self.files.now_ms()) + UNDO_MS;
+        self.write(|write, _| Ok(write.discard(audio, Some(from_ms)))).await
     }
 
     /// Stores a file as discarded audio.
@@ -87,12 +88,21 @@ impl Shared {
         upload: Option<&Upload>,
         build: impl Fn(LibraryWrite, &Catalog) -> Result<LibraryWrite, LibraryError>,
     ) -> Result<(), LibraryError> {
+        self.propose(upload, |write, catalog| build(write, catalog).map(Command::Library)).await
+    }
+
+    /// Like [`Self::write_as`], for any command that contains the write.
+    pub(crate) async fn propose(
+        &self,
+        upload: Option<&Upload>,
+        build: impl Fn(LibraryWrite, &Catalog) -> Result<Command, LibraryError>,
+    ) -> Result<(), LibraryError> {
         let raft = &self.files.ctx.raft;
+        let owner = upload.filter(|it| !it.replacing.other_owner).and_then(|it| it.mount.clone());
         for _ in 0..ATTEMPTS_MAX {
             raft.barrier().await?;
             let catalog = raft.catalog();
-            let start = LibraryWrite::new(upload.and_then(|it| it.mount.clone()), catalog.revision);
-            let command = Command::Library(build(start, &catalog)?);
+            let command = build(LibraryWrite::new(owner.clone(), catalog.revision), &catalog)?;
             raft.read(|machine| machine.check_values(&command))
                 .map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
             let proposed = match upload.and_then(|it| it.caller.as_ref()) {

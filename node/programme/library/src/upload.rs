@@ -53,6 +53,18 @@ pub struct Upload {
     pub bytes: u64,
     /// Identifies the content. It may be the SHA-256 in hexadecimal.
     pub key: String,
+    /// Which tracks at its path it may replace.
+    pub replacing: Replacing,
+}
+
+/// By default, an upload replaces only its own mount's track, and only the same song.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Replacing {
+    /// Also a track with another artist and title.
+    pub other_song: bool,
+    /// Also a shared track. A shared upload may replace the one mount's track that has its path. The caller must be
+    /// allowed to change all music.
+    pub other_owner: bool,
 }
 
 /// The progress of an upload.
@@ -64,7 +76,7 @@ pub enum UploadState {
     Measuring,
     /// The file is a new track, or has replaced the audio of one.
     Added(Box<Added>),
-    /// The library already has the content.
+    /// The track at its place already has the content.
     Duplicate(TrackId, Box<Track>),
     /// The [`Receiver`] has taken the file. The text is its warning, or empty.
     Taken(String),

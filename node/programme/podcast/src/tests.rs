@@ -105,6 +105,8 @@ fn feed_keeps_text_as_text_and_repeats_the_credentials() {
 #[test]
 fn feed_needs_its_own_switch_and_drops_expired_episodes() {
     let mut station = Station::new(Mount::default());
+    assert_eq!(Feed { now_ms: AIRED_MS + 900 * 86_400_000, ..station.feed() }.episodes().len(), 1);
+    station.show.publishing.expire_s = Some(14 * 86_400);
     let later = Feed { now_ms: AIRED_MS + 15 * 86_400_000, ..station.feed() };
     let xml = later.to_xml("", "", None).unwrap();
     assert!(!xml.contains("<item>") && !xml.contains("itunes:block") && !xml.contains("itunes:image"), "{xml}");

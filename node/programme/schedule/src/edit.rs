@@ -79,6 +79,9 @@ pub fn apply(
     let key = |times: &Times| (times.slots.clone(), times.runs, times.from, times.until);
     if key(&show.times) != key(&before.times) {
         show.times.set_ms = clock.now_ms;
+        let carried = |start| timetable::counterpart([before, &show], &clock.zone, start);
+        show.times.changes =
+            before.times.changes.iter().filter_map(|(start, it)| Some((carried(*start)?, *it))).collect();
         forget_changes(&mut show, clock);
     }
     if !before.has_times() && show.has_times() && next_broadcast(&show, &clock.zone, clock.now_ms).is_none() {

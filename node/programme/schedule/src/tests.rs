@@ -123,7 +123,7 @@ fn track_that_is_too_long_or_stale_gets_a_warning() {
         view.catalog.library.tracks.insert(TrackId(1), track.into());
         let (mount, name) = (Mount { shows: vec![show.clone()], ..mount() }, "/a".parse().unwrap());
         let schedule = Schedule { view: &view, name: &name, mount: &mount, zone: &zone, now_ms };
-        warnings::after_change(&schedule, None, Some(&show)).concat()
+        warnings::after_change(&schedule, None, &show).concat()
     };
     assert_eq!(warned(300, None), "");
     assert!(warned(330, None).contains("30 s longer than the show"));
@@ -138,11 +138,30 @@ fn warnings_name_the_winner_of_each_overlap() {
     let (view, Clock { zone, now_ms }) = (ClusterView::default(), clock());
     let schedule = Schedule { view: &view, name: &name, mount: &mount, zone: &zone, now_ms };
     let expected = [
-        "anna may now send only during this show",
         r#""Gala" and "Jazz" overlap, first on Wed 2027-01-13 20:00-21:30; "Gala" wins, because it runs less often"#,
         r#""Gala" and a time of bob overlap, first on Wed 2027-01-13 21:00-21:30; bob wins while they send"#,
     ];
-    assert_eq!(warnings::after_change(&schedule, None, Some(&gala)), expected);
+    assert_eq!(warnings::after_change(&schedule, None, &gala), expected);
     let listed = schedule.broadcasts(&(now_ms..now_ms + 9 * 86_400_000), |_| true);
     assert_eq!(listed.iter().map(|it| it.loses_to.join(",")).collect::<Vec<_>>(), ["", "", "Gala"]);
+}
+
+#[test]
+fn cancelled_date_follows_its_broadcast_to_the_new_time() {
+    for (old, new, cancelled, expected) in [
+        (&["Tue 12:00-13:00"][..], &["Tue 12:30-13:30"][..], "19T12:00", Some("19T12:30")),
+        (&["Sun 23:30-23:59"], &["Mon 00:30-01:00"], "17T23:30", Some("18T00:30")),
+        (&["Tue 12:00-13:00"], &["Tue 13:00-14:00", "Tue 16:00-17:00"], "19T12:00", Some("19T13:00")),
+        (&["Tue 12:00-13:00"], &["Wed 12:00-13:00", "Fri 12:00-13:00"], "19T12:00", Some("20T12:00")),
+        (&["Tue 12:00-13:00"], &["Sat 12:00-13:00"], "19T12:00", Some("23T12:00")),
+        (&["daily 10:00-11:00"], &["daily 23:00-23:30"], "19T10:00", Some("19T23:00")),
+        (&["Tue 12:00-13:00", "Thu 12:00-13:00"], &["Tue 12:00-13:00"], "21T12:00", None),
+    ] {
+        let time = |text: &str| format!("2027-01-{text}").parse::<jiff::civil::DateTime>().unwrap();
+        let mut show = created(json!({"name": "Jazz", "slots": old})).unwrap();
+        show.times.changes.insert(time(cancelled), autoradio_machine::show::DateChange::Cancelled);
+        let edited =
+            apply(&mount(), &show, &serde_json::from_value(json!({"slots": new})).unwrap(), &[], &clock()).unwrap();
+        assert_eq!(edited.times.changes.keys().next().copied(), expected.map(time), "{old:?} to {new:?}");
+    }
 }

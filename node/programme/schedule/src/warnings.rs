@@ -1,22 +1,20 @@
-//! The consequences of a change to a show that an operator may not expect.
+//! What an operator may not expect of a show's settings.
 
 use std::time::Duration;
 
 use autoradio_machine::{Mount, show::Show};
 use autoradio_text::duration;
 use autoradio_timetable::{self as timetable, DjTimes, Overlap};
-use jiff::civil::DateTime;
 
 use crate::{Schedule, next_broadcast};
 
 /// The most overlaps that one reply lists. A show that lasts all week overlaps every other one.
 const OVERLAPS_MAX: usize = 10;
 
-/// The warnings about a new, changed or deleted show.
+/// The warnings about a new or changed show.
 #[must_use]
-pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Option<&Show>) -> Vec<String> {
-    let mut warnings = about_djs(schedule.mount, before, after);
-    let Some(show) = after else { return warnings };
+pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, show: &Show) -> Vec<String> {
+    let mut warnings = Vec::new();
     let has_new_times = show.has_times() && before.is_none_or(|before| before.times != show.times);
     if has_new_times {
         let mut overlaps = with_shows(schedule, show);
@@ -29,10 +27,6 @@ pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Optio
     }
     if has_new_times && next_broadcast(show, schedule.zone, schedule.now_ms).is_none() {
         warnings.push("the show has no broadcast within the next year".into());
-    }
-    if let Some(before) = before {
-        warnings.extend(lost_changes(schedule, before, show));
-        warnings.extend(unused_uploads(schedule, before, show));
     }
     if has_new_times || before.is_none_or(|before| before.content != show.content) {
         warnings.extend(about_track(schedule, show));
@@ -66,20 +60,6 @@ fn about_track(schedule: &Schedule<'_>, show: &Show) -> Option<String> {
     let (path, shown) = (track.path(), duration::show(excess));
     (excess >= duration::SECOND)
         .then(|| format!("{path:?} is {shown} longer than the show, and is faded out at its end"))
-}
-
-/// Names the DJs who have gained their first show, or lost their last one. `mount` includes the change.
-#[must_use]
-pub fn about_djs(mount: &Mount, before: Option<&Show>, after: Option<&Show>) -> Vec<String> {
-    let id = before.or(after).map(|show| show.id);
-    let has_other_times = |name: &str| mount.shows.iter().any(|show| Some(show.id) != id && show.has_dj(name));
-    let djs = mount.djs.iter().filter(|(name, dj)| dj.slots.is_empty() && !has_other_times(name));
-    let describe = |name: &String| match [before, after].map(|show| show.is_some_and(|show| show.has_dj(name))) {
-        [false, true] => Some(format!("{name} may now send only during this show")),
-        [true, false] => Some(format!("{name} has no show or time any more, and cannot send")),
-        _ => None,
-    };
-    djs.filter_map(|(name, _)| describe(name)).collect()
 }
 
 fn time_text(schedule: &Schedule<'_>, start_ms: u64, end_ms: u64) -> String {
@@ -122,31 +102,4 @@ fn with_slots(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
         Some(format!("{:?} and a time of {name} overlap, first on {time}; {result}", show.name))
     };
     mount.djs.keys().filter_map(describe).collect()
-}
-
-/// Names the uploaded files whose broadcasts new times have removed.
-fn unused_uploads(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
-    let uploads = schedule.view.catalog.uploads(schedule.name, after.id);
-    let dates = removed_dates(schedule, [before, after], uploads.iter().map(|(key, _)| key.regular_start))?;
-    Some(format!("the show's times have changed, so the files that were uploaded for {dates} will not play"))
-}
-
-/// Names the future exceptions that new times have removed.
-fn lost_changes(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
-    let dates = removed_dates(schedule, [before, after], before.times.changes.keys().copied())?;
-    Some(format!("the show's times have changed, so it is no longer cancelled or moved on {dates}"))
-}
-
-/// The dates of those regular starts that had a future broadcast before the change, and have none after it.
-fn removed_dates(
-    schedule: &Schedule<'_>,
-    [before, after]: [&Show; 2],
-    starts: impl Iterator<Item = DateTime>,
-) -> Option<String> {
-    let is_future =
-        |start| timetable::broadcast_at(before, schedule.zone, start).is_some_and(|it| it.period.end > schedule.now_ms);
-    let is_gone = |start| timetable::broadcast_at(after, schedule.zone, start).is_none();
-    let lost = starts.filter(|start| is_future(*start) && is_gone(*start));
-    let dates: Vec<_> = lost.map(|start| start.date().to_string()).collect();
-    (!dates.is_empty()).then(|| dates.join(", "))
 }

@@ -14,7 +14,7 @@ fn wav() -> Vec<u8> {
         .concat()
 }
 
-async fn upload(client: &Client, path: &str, file: &[u8]) -> Reply {
+pub(super) async fn upload(client: &Client, path: &str, file: &[u8]) -> Reply {
     let line = format!("POST {path}?name=show.bin&key=key&bytes={}", file.len());
     loop {
         let reply = client.raw(&line, &[], file.into()).await;
@@ -89,5 +89,25 @@ async fn dj_manages_the_episodes_and_uploads_of_their_own_show() {
     owner.send("POST mounts/a.mp3/shows", show).await.expect(201);
     assert_eq!(owner.call("GET episodes").await.expect(200)["total"], 0);
     dj.call(&format!("GET {audio}")).await.expect(404);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn episode_of_a_broadcast_moves_to_the_bin_and_back() {
+    let cluster = Cluster::start(1).await;
+    let api = Client::owner(cluster.context(0)).await;
+    let day = |days_ago: i64| TimeZone::UTC.to_datetime(Timestamp::now() - (24 * days_ago).hours()).date();
+    api.send("POST mounts", json!({ "name": "/a.mp3" })).await.expect(201);
+    let show = json!({"name": "Talk", "slots": ["daily 10:00-11:00"], "from": day(40).to_string(), "podcast": true});
+    api.send("POST mounts/a.mp3/shows", show).await.expect(201);
+    let episode = |days_ago| format!("mounts/a.mp3/shows/Talk/episodes/{}", day(days_ago));
+    for (days_ago, status) in [(1, 400), (30, 204)] {
+        let added = upload(&api, &format!("{}/audio", episode(days_ago)), &mp3(100)).await.expect(200);
+        assert_eq!((&added["episode"]["state"], &added["episode"]["expires_ms"]), (&json!("public"), &json!(0)));
+        api.call(&format!("DELETE {}", episode(days_ago))).await.expect(status);
+    }
+    api.call(&format!("GET {}", episode(30))).await.expect(404);
+    api.send("POST bin/restore", json!({ "items": ["episodes"] })).await.expect(200);
+    assert_eq!(api.call(&format!("GET {}/audio", episode(30))).await.status, 200);
     cluster.shutdown().await;
 }

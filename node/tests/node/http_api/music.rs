@@ -22,7 +22,7 @@ impl Client {
     }
 
     /// One field of each listed track.
-    async fn tracks(&self, query: &str, field: &str) -> Value {
+    pub(super) async fn tracks(&self, query: &str, field: &str) -> Value {
         let page = self.call(&format!("GET tracks?{query}")).await.expect(200);
         page["items"].as_array().expect("a page has items").iter().map(|track| track[field].clone()).collect()
     }
@@ -57,38 +57,97 @@ async fn upload_to_a_path_replaces_the_audio_and_the_bin_brings_it_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn playlist_keeps_its_song_when_a_copy_of_it_is_overwritten() {
+async fn same_audio_in_two_folders_is_two_tracks() {
     let cluster = Cluster::start(1).await;
     let api = Client::owner(cluster.context(0)).await;
-    api.upload("path=Album/song.mp3", 100).await;
-    assert_eq!(api.upload("path=pick.mp3", 100).await["state"], "duplicate");
-    api.send("POST playlists", json!({ "name": "best", "content": { "tracks": ["song.mp3"] } })).await.expect(201);
-    let changed = api.upload("path=pick.mp3", 50).await;
-    assert!(text(&changed["warning"]).contains("still plays in the playlist best"), "{changed}");
-    assert_eq!(api.tracks("playlist=best", "paths").await, json!([["Album/song.mp3"]]));
-    assert_eq!(api.call("GET tracks/song.mp3/audio").await.body, mp3(100));
-    assert_eq!(api.call("GET tracks/pick.mp3/audio").await.body, mp3(50));
-
-    assert_eq!(api.upload("path=Archive/monday.mp3", 50).await["state"], "added");
-    assert_eq!(api.upload("path=pick.mp3", 60).await["track"]["id"], changed["track"]["id"]);
+    for (path, state) in [("Morning/a.mp3", "added"), ("Rock/a.mp3", "added"), ("Rock/a.mp3", "duplicate")] {
+        assert_eq!(api.upload(&format!("path={path}"), 100).await["state"], state);
+    }
+    api.send("PATCH tracks/Rock%2Fa.mp3", json!({ "title": "Edited", "path": "Pop/a.mp3" })).await.expect(200);
+    assert_eq!(api.tracks("", "title").await, json!(["a", "Edited"]));
+    api.call("DELETE tracks/Pop%2Fa.mp3").await.expect(204);
+    assert_eq!(api.tracks("", "paths").await, json!([["Morning/a.mp3"]]));
+    assert_eq!(api.call("GET tracks/a.mp3/audio").await.body, mp3(100));
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deleted_track_returns_to_its_playlist_once_its_path_is_free() {
+async fn track_that_an_earlier_release_stored_at_two_paths_becomes_two() {
+    let cluster = Cluster::start(1).await;
+    let (api, raft) = (Client::owner(cluster.context(0)).await, &cluster.context(0).raft);
+    let id = text(&api.upload("path=A/a.mp3", 100).await["track"]["id"]).parse().unwrap();
+    api.raw("PUT tracks/a.mp3/cover", &[], bmp(0)).await.expect(200);
+    api.send("PATCH tracks/a.mp3", json!({ "artist": "Ann", "gain_db": -3 })).await.expect(200);
+    let catalog = raft.catalog();
+    let old = Track { paths: vec!["A/a.mp3".into(), "B/b.mp3".into()], ..Track::clone(&catalog.library.tracks[&id]) };
+    raft.propose(Command::Library(LibraryWrite::new(None, catalog.revision).track(id, &old))).await.unwrap();
+    let separated = async || (api.tracks("", "paths").await == json!([["A/a.mp3"], ["B/b.mp3"]])).then_some(());
+    eventually("each path has its track", separated).await;
+    for field in ["artist", "gain_db", "added_ms", "edited"] {
+        let values = api.tracks("", field).await;
+        assert_eq!(values[0], values[1], "{field}");
+    }
+    api.call(&format!("DELETE tracks/{id}")).await.expect(204);
+    api.confirming("yes", "POST bin/empty", &json!({ "items": ["tracks"] })).await.expect(200);
+    assert_eq!(api.call("GET tracks/b.mp3/audio").await.body, mp3(100));
+    let copy = text(&api.tracks("", "id").await[0]).parse().unwrap();
+    assert!(cluster.context(0).sources.playout.library().cover(copy).await.unwrap().is_some());
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn file_that_returns_is_its_deleted_track_again() {
     let cluster = Cluster::start(1).await;
     let api = Client::owner(cluster.context(0)).await;
     let id = api.upload("path=a.mp3", 20).await["track"]["id"].clone();
+    api.send("PATCH tracks/a.mp3", json!({ "title": "Edited", "gain_db": -3 })).await.expect(200);
     api.send("POST playlists", json!({ "name": "one", "content": { "tracks": ["a.mp3"] } })).await.expect(201);
-    api.call("DELETE tracks/a.mp3").await.expect(204);
-    api.upload("path=a.mp3", 30).await;
-    let restore = async || api.send("POST bin/restore", json!({ "items": ["a.mp3"] })).await.expect(200);
-    let refused = restore().await;
-    assert!(text(&refused["items"][0]["notes"][0]).contains("another track is at a.mp3"), "{refused}");
-    assert_eq!(api.tracks("", "bytes").await, json!([30 * 417]));
-    api.send("PATCH tracks/a.mp3", json!({ "path": "b.mp3" })).await.expect(200);
-    assert_eq!(restore().await["items"][0]["state"], "restored");
-    assert_eq!(api.tracks("playlist=one", "id").await, json!([id]));
+    for (frames, left_in_bin) in [(20, 0), (30, 1)] {
+        api.call("DELETE tracks/a.mp3").await.expect(204);
+        let track = api.upload("path=a.mp3", frames).await["track"].take();
+        assert_eq!((&track["title"], &track["gain_db"]), (&json!("Edited"), &json!(-3.0)));
+        assert_eq!(api.tracks("playlist=one", "id").await, json!([id]));
+        assert_eq!(api.call("GET tracks/a.mp3/audio").await.body, mp3(frames));
+        assert_eq!(api.call("GET bin").await.expect(200)["total"], left_in_bin);
+    }
+    assert_eq!(api.call("GET bin").await.expect(200)["items"][0]["is_earlier_version"], true);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_items_return_to_a_renamed_folder_and_a_playlist_brings_its_tracks() {
+    let cluster = Cluster::start(1).await;
+    let api = Client::owner(cluster.context(0)).await;
+    for (frames, path) in (20..).zip(["Rock/1.mp3", "Rock/2.mp3", "Rock/3.mp3", "Pop/4.mp3"]) {
+        api.upload(&format!("path={path}"), frames).await;
+    }
+    api.send("POST playlists", json!({ "name": "rock", "content": { "folders": ["Rock"] } })).await.expect(201);
+    for item in ["tracks/1.mp3", "playlists/rock", "tracks/2.mp3", "tracks/4.mp3"] {
+        api.call(&format!("DELETE {item}")).await.expect(204);
+    }
+    api.send("POST track-folders/move", json!({ "folder": "Rock", "to": "Loud" })).await.expect(200);
+    api.send("POST bin/restore", json!({ "items": ["playlist:rock"] })).await.expect(200);
+    assert_eq!(api.tracks("", "paths").await, json!([["Loud/2.mp3"], ["Loud/3.mp3"]]));
+    api.send("POST bin/restore", json!({ "items": ["1.mp3"] })).await.expect(200);
+    assert_eq!(
+        api.tracks("playlist=rock&sort=path", "paths").await,
+        json!([["Loud/1.mp3"], ["Loud/2.mp3"], ["Loud/3.mp3"]])
+    );
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upload_replaces_a_shared_track_only_for_those_who_may_edit_it() {
+    let cluster = Cluster::start(1).await;
+    let api = Client::owner(cluster.context(0)).await;
+    api.send("POST mounts", json!({ "name": "/a" })).await.expect(201);
+    api.upload("path=Spots/spot.mp3", 20).await;
+    assert_eq!(api.upload("path=Spots/spot.mp3&mount=/a", 21).await["replaced"], true);
+    assert_eq!((api.tracks("", "mount").await, api.tracks("", "bytes").await), (json!([""]), json!([21 * 417])));
+    let token = json!({ "name": "a", "role": "operator", "prefix": "/a" });
+    let operator = api.with_bearer(Some(text(&api.send("POST api-tokens", token).await.expect(201)["token"])));
+    assert_eq!(operator.upload("path=Spots/spot.mp3&mount=/a", 22).await["replaced"], false);
+    assert_eq!(api.tracks("mount=", "bytes").await, json!([21 * 417]));
     cluster.shutdown().await;
 }
 
@@ -114,8 +173,8 @@ async fn folder_moves_with_its_playlists_and_never_onto_another_track() {
     assert_eq!(api.tracks("playlist=live", "mount").await, json!([""]));
     api.call("DELETE playlists/live").await.expect(204);
     assert_eq!(give().await.expect(200), json!({ "tracks": 2, "warnings": [] }));
-    assert_eq!(api.upload("path=copy.mp3&mount=/a", 20).await["state"], "duplicate");
-    assert_eq!(api.upload("path=copy.mp3", 20).await["state"], "added");
+    assert_eq!(api.upload("path=copy.mp3&mount=/a", 20).await["state"], "added");
+    assert_eq!(api.upload("path=copy.mp3", 20).await["state"], "duplicate");
 
     let token = json!({ "name": "a", "role": "operator", "prefix": "/a" });
     let operator = api.with_bearer(Some(text(&api.send("POST api-tokens", token).await.expect(201)["token"])));
@@ -125,8 +184,8 @@ async fn folder_moves_with_its_playlists_and_never_onto_another_track() {
 
     api.upload("path=Ids/id.mp3", 30).await;
     api.send("POST playlists", json!({ "name": "ids", "content": { "folders": ["Ids"] } })).await.expect(201);
-    let merged = api.send("POST track-folders/move", json!({ "folder": "Ids", "to": "Jazzy" })).await.expect(200);
-    assert_eq!(merged["warnings"], json!(["the playlist ids now also has 1 track of the new folder"]));
+    let merged = api.change("POST track-folders/move", json!({ "folder": "Ids", "to": "Jazzy" })).await;
+    assert_eq!(merged.unwrap(), ["The playlist ids gains 1 track that the new folder has already."]);
     cluster.shutdown().await;
 }
 

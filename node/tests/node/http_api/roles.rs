@@ -284,7 +284,7 @@ async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply 
         .client
         .raw(
             &line,
-            &[JSON],
+            &[JSON, ("autoradio-confirm", "yes")],
             match body.as_str() {
                 "audio" => mp3(3),
                 "picture" => bmp(1),

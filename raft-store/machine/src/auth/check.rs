@@ -106,6 +106,17 @@ impl Machine {
         user.is_root() || self.roles_cover(user, key, b"", true)
     }
 
+    /// The users who may write a mount that does not exist yet, because they operate some prefix of its path.
+    #[must_use]
+    pub fn operators_by_prefix(&self, mount: &crate::MountName) -> Vec<String> {
+        // No mount has a control character in its path, so only a prefix covers these keys.
+        let (key, any_mount) = ([&mount.key()[..], b"\x01"].concat(), format!("{}/\x01", crate::MOUNTS_PREFIX));
+        let users = self
+            .auth_users()
+            .filter(|(_, user)| self.may_write(user, &key) && !self.may_write(user, any_mount.as_bytes()));
+        users.map(|(name, _)| name.clone()).collect()
+    }
+
     fn check_root(&self, who: &CallerIdentity) -> Result<(), Refusal> {
         let is_root = match who {
             CallerIdentity::Login { hash, .. } => self.restricted_login(hash)?.is_none(),

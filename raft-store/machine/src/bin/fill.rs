@@ -74,11 +74,11 @@ impl Machine {
         self.store.get([library::PREFIX, &LibraryKey::Discarded(audio).name()].concat().as_bytes()).is_none()
     }
 
-    /// The item of an uploaded episode whose audio is kept, and whose show exists.
+    /// The item of an episode whose audio is kept, and whose show exists. Below level 11, it must be an uploaded one.
     fn deleted_episode(&self, key: &BroadcastKey, episode: &Value) -> Option<Value> {
         let clip = &episode["untrimmed"];
         let track = TrackId::deserialize(&clip["id"]).ok()?;
-        if episode["upload_id"].is_null()
+        if (episode["upload_id"].is_null() && self.level < Level::ELEVENTH)
             || !self.is_kept(AudioId { track, added_ms: clip["track"]["added_ms"].as_u64()? })
         {
             return None;

@@ -34,7 +34,7 @@ pub enum Item {
     Dj(Arc<DjItem>),
     /// A show. Its episodes stay in the library's index, where only the show gives access to them.
     Show(Arc<ShowItem>),
-    /// An uploaded episode.
+    /// An episode.
     Episode(Arc<EpisodeItem>),
 }
 

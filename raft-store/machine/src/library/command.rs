@@ -11,9 +11,15 @@ use super::{
     Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX,
 };
 use crate::{
-    Access, CallerIdentity, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
-    listening::check_room, quota::VERSION_BYTES, schema,
+    Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
+    bin::{self, BinEntry, BinId},
+    listening::check_room,
+    quota::VERSION_BYTES,
+    schema,
 };
+
+/// Among the names of a write's entries, this starts those of the bin.
+const BIN: &str = "bin/";
 
 /// Writes and deletes entries of the library atomically. Needs [`crate::Level::EIGHTH`].
 ///
@@ -60,6 +66,13 @@ impl LibraryWrite {
         self.with(&LibraryKey::Track(id), None::<&Track>)
     }
 
+    /// Also replaces a track or a playlist in the bin, unless it has left. Needs [`Level::ELEVENTH`].
+    #[must_use]
+    pub fn binned(mut self, id: BinId, entry: &BinEntry) -> Self {
+        self.entries.extend(entry.to_json().map(|json| (format!("{BIN}{id}"), Some(json))));
+        self
+    }
+
     /// Also writes or deletes a playlist.
     #[must_use]
     pub fn playlist(self, name: &PlaylistName, playlist: Option<&Playlist>) -> Self {
@@ -86,7 +99,7 @@ impl LibraryWrite {
         self.with(&LibraryKey::Episode(key), new).replace_clips(old_clips, new_clips, from_ms)
     }
 
-    /// Also deletes an uploaded episode, and keeps its audio for the bin.
+    /// Also deletes an episode, and keeps its audio for the bin.
     #[must_use]
     pub fn move_episode_to_bin(self, key: BroadcastKey) -> Self {
         self.with(&LibraryKey::Episode(key), None::<&Episode>)
@@ -115,7 +128,10 @@ impl LibraryWrite {
     }
 
     pub(super) fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
-        let key = |name| Bytes::from([PREFIX, name].concat());
+        let key = |name: &str| match name.strip_prefix(BIN) {
+            Some(id) => Bytes::from([bin::PREFIX, id].concat()),
+            None => Bytes::from([PREFIX, name].concat()),
+        };
         self.entries.iter().map(move |(name, value)| (key(name), value.as_ref()))
     }
 
@@ -160,8 +176,10 @@ impl Machine {
         if write.entries.len() > LibraryWrite::ENTRIES_MAX {
             return Err(Refusal::TooManyOps);
         }
-        let is_unchanged =
-            |key: &[u8]| self.store.get(key).is_none_or(|it| it.version.mod_revision <= write.read_revision);
+        let is_unchanged = |key: &[u8]| match self.store.get(key) {
+            Some(stored) => stored.version.mod_revision <= write.read_revision,
+            None => BinId::of(key).is_none(),
+        };
         let succeeded = write.writes().all(|(key, _)| is_unchanged(&key));
         for (key, value) in write.writes().filter(|_| succeeded) {
             match value {
@@ -177,6 +195,11 @@ impl Machine {
         let (mut tracks, mut playlists, mut episodes, mut uploads, mut downloads) = (0, 0, 0, 0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
+            if BinId::of(&key).is_some() {
+                self.require_level(Level::ELEVENTH)?;
+                BinEntry::from_json(value).map_err(|reason| schema::invalid(&key, reason))?;
+                continue;
+            }
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
             kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
             if self.store.get(&key).is_none() {

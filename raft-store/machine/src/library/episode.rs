@@ -14,7 +14,11 @@ use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
 
 use super::{AudioId, Library, Track, TrackId};
-use crate::{Catalog, MountName, SharedMap, UniqueId, mount::is_default, show::Show};
+use crate::{
+    Catalog, MountName, SharedMap, UniqueId,
+    mount::is_default,
+    show::{DateChange, Show},
+};
 
 mod uploaded;
 
@@ -247,9 +251,20 @@ impl Episode {
             return self.title.clone();
         }
         let date = key.regular_start.date();
+        if let Some(DateChange::Moved { date: moved, .. }) = show.times.changes.get(&key.regular_start)
+            && *moved != date
+        {
+            return format!("{}, {moved}", show.name);
+        }
         let is_one_of_several = show.times.slots.iter().filter(|slot| slot.starts_on(date)).count() > 1;
         let format = if is_one_of_several { "%Y-%m-%d %H:%M" } else { "%Y-%m-%d" };
         format!("{}, {}", show.name, key.regular_start.strftime(format))
+    }
+
+    /// Whether a person has uploaded or trimmed its audio. Such an episode is stored until somebody deletes it.
+    #[must_use]
+    pub fn is_handmade(&self) -> bool {
+        self.is_uploaded() || self.source == EpisodeSource::Replacement || self.trim.is_some()
     }
 
     /// The end of the time in which the episode may be public. An uploaded episode has no end.

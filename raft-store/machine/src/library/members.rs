@@ -79,12 +79,13 @@ impl<'a> Members<'a> {
         })
     }
 
-    /// A playlist's tracks at a time: the chosen ones, and then those of its folders. Unless the playlist is shuffled,
+    /// A playlist's tracks at a time: the chosen ones, and then the others of its folders. Unless the playlist is shuffled,
     /// each folder's tracks are ordered by path. A clock has none of its own.
     #[must_use]
     pub fn of(&self, playlist: &Playlist, time_ms: u64) -> Vec<(TrackId, &'a Track)> {
         let track = |id: &TrackId| Some((*id, self.library.track_for(*id, playlist.mount.as_ref())?));
-        let mut found: Vec<_> = self.in_folders(playlist, time_ms).collect();
+        let chosen = BTreeSet::from_iter(&playlist.tracks);
+        let mut found: Vec<_> = self.in_folders(playlist, time_ms).filter(|(_, id, _)| !chosen.contains(id)).collect();
         if !playlist.shuffle {
             found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
         }

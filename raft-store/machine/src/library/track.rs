@@ -75,7 +75,7 @@ pub struct Track {
     /// The mount that the track belongs to. `None` if it is shared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mount: Option<MountName>,
-    /// The paths under which the file was added, such as `Jazz/01 One.flac`.
+    /// Its path, such as `Jazz/01 One.flac`. It has several only until the leader has made a track of each.
     pub paths: Vec<String>,
     /// The file's size.
     pub bytes: u64,
@@ -102,14 +102,10 @@ pub struct Track {
     /// A cover that is stored by itself. It comes before the one that is stored with the audio.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cover: Option<SeparateCover>,
-    /// The track from which this one took its path, when the file there changed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub split_from: Option<TrackId>,
     /// Whether the track has had another file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replaced: bool,
-    /// Whether its path has had another recording, as a bulletin's has. A copy of its file becomes a track of its own,
-    /// so that this one can go on changing.
+    /// Whether its path has had another recording, as a bulletin's has.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_path: bool,
     /// For a fetched track, the time from which its file is stale, in milliseconds since 1970. Playout then skips it.
@@ -145,7 +141,8 @@ impl Track {
     /// Whether it seems to be a song, and not a jingle, a spot or a bulletin. Those often name the station as their artist.
     #[must_use]
     pub fn is_song(&self) -> bool {
-        const SONG_MS_MIN: u64 = 60_000;
+        // Spots are sold in lengths of up to 90 s.
+        const SONG_MS_MIN: u64 = 100_000;
         let is_bulletin = self.expires_ms.is_some() || self.follows_path;
         !self.tags.artist.is_empty()
             && (!self.tags.isrc.is_empty() || (self.length_ms() >= SONG_MS_MIN && !is_bulletin))
@@ -178,7 +175,6 @@ impl Track {
             edited: self.edited.clone(),
             cues: cues.fitted_to(&file.levels),
             cover: self.cover.filter(|cover| cover.is_uploaded).or(file.cover.filter(|cover| !cover.is_uploaded)),
-            split_from: self.split_from.filter(|_| self.has_file_of(file)),
             is_replaced: self.is_replaced || !self.has_file_of(file),
             follows_path: self.follows_path || !self.sounds_like(file),
             ..file.clone()

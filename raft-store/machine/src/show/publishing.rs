@@ -127,10 +127,11 @@ impl Publishing {
         self.listen_again || self.podcast
     }
 
-    /// The expiry that is in force, in milliseconds.
+    /// The expiry that is in force, in milliseconds. By default, a podcast's episodes stay.
     #[must_use]
     pub fn expire_ms(&self) -> u64 {
-        u64::from(self.expire_s.unwrap_or(Self::EXPIRE_DEFAULT_S)) * 1_000
+        let default_s = (!self.podcast).then_some(Self::EXPIRE_DEFAULT_S);
+        self.expire_s.or(default_s).map_or(u64::MAX, |expire_s| u64::from(expire_s) * 1_000)
     }
 
     /// Apple's spelling of a category. Case is ignored, and "and" may stand for "&".

@@ -126,7 +126,7 @@ fn stored_form_of_a_track_stays_readable() {
         "edited": ["artist", "track_number"],
         "cues": {"start_us": 2, "end_us": null, "segue_us": 6, "gain_cdb": -150},
         "silences": [{"start_us": 3, "end_us": 4}],
-        "sha256": "ab", "cover": {"added_ms": 5, "is_uploaded": true}, "split_from": "c0ffee00000001", "is_replaced": true,
+        "sha256": "ab", "cover": {"added_ms": 5, "is_uploaded": true}, "is_replaced": true,
         "follows_path": true
     });
     assert_eq!(serde_json::to_value(serde_json::from_value::<Track>(full.clone()).unwrap()).unwrap(), full);

@@ -247,7 +247,13 @@ impl Import<'_> {
                     before.map(|track| (track.mount, track.paths)).unwrap_or_else(|| (job.owner.clone(), Vec::new()));
                 let own = paths.iter().find(|path| recorded.as_ref().is_some_and(|entry| entry.path == **path));
                 let path = own.or(paths.first()).unwrap_or(&job.path).clone();
-                let request = UploadTrackRequest { mount, path, ..UploadTrackRequest::default() };
+                let request = UploadTrackRequest {
+                    mount,
+                    path,
+                    replace: true,
+                    same_owner: true,
+                    ..UploadTrackRequest::default()
+                };
                 let Some(reply) = self.transfer(&job.path, request, file, bytes).await? else { return Ok(()) };
                 if !reply.warning.is_empty() {
                     self.note(&job.path, format!("The file is imported with a warning: {}.", reply.warning));
@@ -256,9 +262,6 @@ impl Import<'_> {
                 reply.track.ok_or_else(|| CliError::Incomplete { what: COMMAND.into(), lacks: "the track" })?
             }
         };
-        if track.paths.len() > 1 {
-            self.note(&job.path, "Another track has the same file. They are one track here, with one set of tags.");
-        }
         tracks.update(job, &track);
         let mut entry = recorded.filter(|entry| entry.id.name == track.id).unwrap_or_else(|| {
             let mut entry = Entry::new(Id::new(Kind::Track, &track.id));
@@ -286,6 +289,7 @@ impl Import<'_> {
             let moved =
                 track.paths.iter().map(|path| if *path == entry.path { job.path.clone() } else { path.clone() });
             edit.insert("paths".into(), moved.collect());
+            edit.insert("leave_playlists".into(), true.into());
         }
         let is_edited = !edit.is_empty();
         while !edit.is_empty() && !self.job.dry_run {

@@ -3,8 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTracksRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo,
+    DeleteTracksRequest, EditTracksRequest, ListTracksRequest, MoveFolderRequest, TRACKS_PER_CALL_MAX,
+    TRACKS_PER_CHANGE_MAX, TrackEdit, TrackInfo, UploadTrackRequest,
 };
+use autoradio_proto::consent::Consent;
 use tokio::time::Instant;
 use tonic::Code;
 
@@ -78,6 +80,24 @@ impl Pass<'_> {
         Ok(plan)
     }
 
+    /// Notes what else the deletions would do. New files could make up for them, so a plan that has any is not judged.
+    pub(super) async fn preview_deletions(&mut self, plan: &Plan) -> Result<(), CliError> {
+        let tracks = Vec::from_iter(plan.removals.iter().filter(|it| it.remaining.is_empty()).map(|it| it.id.clone()));
+        let session = self.session.for_many_tracks().with_consent(Consent::DryRun);
+        let is_judged =
+            plan.additions.is_empty() && plan.moves.is_empty() && (1..=TRACKS_PER_CHANGE_MAX).contains(&tracks.len());
+        // A node of an earlier release cannot judge them.
+        if !is_judged || session.check_dry_run().await.is_err() {
+            return Ok(());
+        }
+        let call = async |mut library: Library| library.delete_tracks(DeleteTracksRequest { tracks }).await;
+        if let Err(error) = session.call(WHAT, Effect::Reads, call).await {
+            let sentences = error.consequences().ok_or(error)?.sentences;
+            self.summary.warnings.extend(sentences.iter().map(|it| FileNote::new(self.scope.folder.as_ref(), it)));
+        }
+        Ok(())
+    }
+
     /// Notes what [`Self::apply`] would do.
     pub(super) fn preview(&mut self, plan: Plan) {
         self.summary.moved = plan.moves.into_iter().flat_map(|track| track.moves).collect();
@@ -90,7 +110,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Removals come last, so that a folder's playlist is never empty in between. Only a track that is in the way of a
+    /// New files come first and removals last, so that a folder's playlist is never empty in between. Only a track that is in the way of a
     /// move goes first.
     pub(super) async fn apply(&mut self, mut plan: Plan, folder: &mut LocalFolder) -> Result<(), CliError> {
         // Moving a folder changes a track's path.
@@ -103,8 +123,10 @@ impl Pass<'_> {
         if !displaced.is_empty() {
             self.remove(displaced).await?;
         }
+        let leaving = HashSet::<&String>::from_iter(plan.moves.iter().flat_map(|it| &it.moves).map(|it| &it.from));
+        let at_free_paths = Vec::from_iter(plan.additions.extract_if(.., |path| !leaving.contains(path)));
+        self.upload(&at_free_paths, false, folder).await?;
         self.move_tracks(&mut plan).await?;
-        // Otherwise a copy of a file's earlier content would join that file's track, and then keep it.
         self.upload(&plan.replacements, true, folder).await?;
         self.upload(&plan.additions, false, folder).await?;
         if approved.is_empty() {
@@ -131,7 +153,9 @@ impl Pass<'_> {
             if own != self.session.count_tracks(WHAT, from, None).await? {
                 continue;
             }
-            let warnings = match self.session.move_folder(WHAT, from, to).await {
+            let request =
+                MoveFolderRequest { folder: from.clone(), to: Some(to.clone()), mount: None, leave_playlists: true };
+            let warnings = match self.session.move_folder(WHAT, request).await {
                 Ok(reply) => {
                     let (moves, prefix) = (plan.moves.iter().flat_map(|track| &track.moves), format!("{from}/"));
                     self.summary.moved.extend(moves.filter(|it| it.from.starts_with(&prefix)).cloned());
@@ -175,7 +199,7 @@ impl Pass<'_> {
 
     /// Returns whether the node has accepted the paths.
     async fn set_paths(&mut self, library: &mut Library, id: &str, paths: &[String]) -> Result<bool, CliError> {
-        let edit = Some(TrackEdit { paths: paths.to_vec(), ..TrackEdit::default() });
+        let edit = Some(TrackEdit { paths: paths.to_vec(), leave_playlists: Some(true), ..TrackEdit::default() });
         let call = library.edit_tracks(EditTracksRequest { tracks: vec![id.into()], edit });
         let note = |message| FileNote { file: paths.join(", "), message };
         match self.session.await_response(WHAT, Effect::Changes, Instant::now() + self.session.timeout, call).await {
@@ -196,8 +220,13 @@ impl Pass<'_> {
         if files.is_empty() {
             return Ok(());
         }
-        let (uploaded, result) =
-            self.session.upload_files(self.connect().await?, &files, &self.scope.mount, false).await;
+        let place = UploadTrackRequest {
+            mount: self.scope.mount.clone(),
+            replace: true,
+            same_owner: true,
+            ..Default::default()
+        };
+        let (uploaded, result) = self.session.upload_files(self.connect().await?, &files, &place, false).await;
         let stored = HashMap::<String, bool>::from_iter(uploaded.stored);
         let failed = HashMap::<&str, &FileNote>::from_iter(uploaded.failed.iter().map(|note| (&*note.file, note)));
         self.summary.warnings.extend(uploaded.warnings);
@@ -213,7 +242,7 @@ impl Pass<'_> {
                 }
                 (None, Some(note)) => (*note).clone(),
                 (None, None) if result.is_err() => continue,
-                (None, None) => FileNote::new(&file.file, "it is a copy of a track that can have no further paths"),
+                (None, None) => FileNote::new(&file.file, "its track was moved during the upload"),
             };
             folder.give_up(file, note.clone()).await;
             self.summary.failed.push(note);

@@ -13,7 +13,9 @@ use crate::programme::library::upload_summary::FileNote;
 /// Whether a track may have been shared before. One that was uploaded for its mount has an id that shows it, until its
 /// file is replaced.
 pub(super) fn may_be_given(track: &TrackInfo) -> bool {
-    !track.mount.is_empty() && track.id != TrackId::of_file(&track.mount, &track.sha256).to_string()
+    // Further copies of a file get the ids that follow.
+    let is_own = |id: TrackId| id.0.wrapping_sub(TrackId::of_file(&track.mount, &track.sha256).0) <= u16::MAX.into();
+    !track.mount.is_empty() && !track.id.parse().is_ok_and(is_own)
 }
 
 /// Removes the additions that have the path or the content of a given track, and returns a note for each.

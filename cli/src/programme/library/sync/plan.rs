@@ -277,7 +277,7 @@ impl LocalState {
     }
 }
 
-/// Finds the folders that have no files any more, and most of whose tracks have moved to one new folder.
+/// Finds the folders that have no files any more, and most of whose tracks have moved to one other folder.
 fn folder_moves(plan: &Plan, local: &LocalState, scope: &Scope, owners: &Owners<'_>) -> Vec<Move> {
     let moves = plan.moves.iter().flat_map(|track| &track.moves);
     let moves = BTreeMap::from_iter(moves.map(|it| (it.from.clone(), it.to.as_str())));
@@ -294,12 +294,14 @@ fn folder_moves(plan: &Plan, local: &LocalState, scope: &Scope, owners: &Owners<
     let overlap = |a: &str, b: &str| a == b || Track::path_below(a, b).is_some() || Track::path_below(b, a).is_some();
     for ((from, to), count) in candidates {
         let stays = |path: &String| kept.contains(path) || local.has_other_entry_at(path);
+        // A folder that was only emptied into another, such as an archive, will get new files.
+        let is_there = |path: &String| path == from || Track::path_below(path, from).is_some();
         if below(&local.files, from).next().is_none()
-            && below(owners, to).next().is_none()
+            && (below(owners, to).next().is_none() || !local.empty_folders.iter().chain(&local.unused).any(is_there))
             && below(&moves, from).count() == count
             && below(owners, from).count() < 2 * count
             && !below(owners, from).any(|(path, _)| stays(path))
-            && !chosen.iter().any(|it| overlap(&it.from, from) || overlap(&it.to, to))
+            && !chosen.iter().any(|it| overlap(&it.from, from) || overlap(&it.to, from) || overlap(&it.from, to))
         {
             chosen.push(Move { from: from.into(), to: to.into() });
         }

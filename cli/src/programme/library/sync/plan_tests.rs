@@ -193,11 +193,11 @@ fn only_a_folder_that_has_moved_as_a_whole_takes_its_playlists_along() {
         ("M/J/a=1 M/J/x/b=2", "M/K/a=1 M/K/x/b=2", "M/J M/K"),
         ("M/J/a=1 M/c=3", "M/Old/J/a=1 M/c=3", "M/J M/Old/J"),
         ("M/J/a=1 M/J/b=2 M/J/c=3", "M/K/a=1 M/K/b=2 M/K/c=4", "M/J M/K"),
-        ("M/J/a=1 M/L/b=2", "M/K/a=1 M/K/b=2", "M/J M/K"),
+        ("M/J/a=1 M/L/b=2", "M/K/a=1 M/K/b=2", "M/J M/K; M/L M/K"),
         ("M/J/a=1 M/J/b=2", "M/K/a=1 M/J/b=2", ""),
         ("M/J/a=1 M/J/b=2", "M/K/a=1", ""),
         ("M/J/a=1 M/J/b=2 M/J/c=3", "M/K/a=1 M/K/b=2 M/L/c=3", ""),
-        ("M/J/a=1 M/K/b=2", "M/K/a=1 M/K/b=2", ""),
+        ("M/J/a=1 M/K/b=2", "M/K/a=1 M/K/b=2", "M/J M/K"),
         ("M/J/a=1", "M/J/x/a=1", ""),
         ("M/J/a=1", "M/a=1", ""),
     ] {

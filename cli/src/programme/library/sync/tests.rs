@@ -136,6 +136,7 @@ impl Station {
             style: OutputStyle::default(),
             one_line: false,
             has_changed: std::sync::Arc::default(),
+            consent: autoradio_proto::consent::Consent::Unstated,
         };
         let station = Self { root, state, session };
         files.iter().for_each(|file| station.write(file, file));

@@ -10,7 +10,8 @@ use axum::{
 };
 
 const ALLOWED_METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE";
-const ALLOWED_HEADERS: &str = "Authorization, Content-Type, If-Match, If-None-Match, Range, X-CSRF-Token";
+const ALLOWED_HEADERS: &str =
+    "Authorization, Autoradio-Confirm, Content-Type, If-Match, If-None-Match, Range, X-CSRF-Token";
 const EXPOSED_HEADERS: &str = "Content-Disposition, Content-Range, ETag, Location, Retry-After";
 /// How long a browser may cache a preflight response, in seconds.
 const PREFLIGHT_MAX_AGE_S: &str = "600";

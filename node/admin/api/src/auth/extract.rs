@@ -6,6 +6,7 @@ use autoradio_admin::{Context, logins};
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_icy::{forwarded::Client, head::RequestHead};
 use autoradio_machine::MountName;
+use autoradio_proto::consent::Consent;
 use axum::{
     extract::{FromRef, FromRequestParts, Request},
     http::request::Parts,
@@ -120,9 +121,15 @@ where
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         let context = Context::from_ref(state);
-        let login = Connection::of(parts)?.authenticate(&context).await?;
+        let mut login = Connection::of(parts)?.authenticate(&context).await?;
         if login.kind == logins::LoginKind::Dj {
             return Err(Problem::forbidden("a DJ can use only the DJ page and the routes below /api/v1/dj"));
+        }
+        if let Some(value) = parts.headers.get(Consent::HEADER) {
+            // Not every route would obey a dry run.
+            let consent = Consent::named(value.as_bytes()).filter(|consent| *consent != Consent::DryRun);
+            login.requester.consent =
+                consent.ok_or_else(|| Problem::invalid("Autoradio-Confirm must be ask or yes"))?;
         }
         Ok(Self { login, raft: context.raft })
     }

@@ -62,6 +62,9 @@ struct FolderMove {
     to: Option<String>,
     /// The mount that gets its tracks. If it is empty, they become shared.
     mount: Option<String>,
+    /// Let the tracks leave the playlists that had them through a folder above this one.
+    #[serde(default)]
+    leave_playlists: bool,
 }
 
 /// Move or rename a folder, or give its tracks to a mount
@@ -74,15 +77,20 @@ struct FolderMove {
 async fn move_track_folder(
     State(api): State<Api>,
     Writer(login): Writer,
-    Json(FolderMove { folder, to, mount }): Json<FolderMove>,
+    Json(FolderMove { folder, to, mount, leave_playlists }): Json<FolderMove>,
 ) -> Result<Json<MoveFolderReply>, Problem> {
-    Ok(Json(api.admin.move_folder(login.request(MoveFolderRequest { folder, to, mount })).await?.into_inner()))
+    Ok(Json(
+        api.admin
+            .move_folder(login.request(MoveFolderRequest { folder, to, mount, leave_playlists }))
+            .await?
+            .into_inner(),
+    ))
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct TracksEdit {
-    /// Up to 1,000 ids or paths.
+    /// Up to 50,000 ids or paths.
     tracks: Vec<String>,
     edit: TrackEdit,
 }

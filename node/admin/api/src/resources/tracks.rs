@@ -110,6 +110,8 @@ struct UploadQuery {
     offset: Option<u64>,
     /// The mount that the track belongs to, such as `/live.mp3`. Without it, the track is shared.
     mount: Option<String>,
+    /// Replace the track at the path even if it has another artist and title. Otherwise both are kept.
+    replace: Option<bool>,
 }
 
 /// Upload a chunk of a track
@@ -125,12 +127,21 @@ struct UploadQuery {
 async fn upload_track(
     State(api): State<Api>,
     Writer(login): Writer,
-    Query(UploadQuery { path, bytes, key, offset, mount }): Query<UploadQuery>,
+    Query(UploadQuery { path, bytes, key, offset, mount, replace }): Query<UploadQuery>,
     request: Request,
 ) -> Result<Json<UploadTrackReply>, Problem> {
     let data = read_body(request, TRACK_CHUNK_BYTES, CHUNK_TIMEOUT).await?;
     let (mount, offset) = (mount.unwrap_or_default(), offset.unwrap_or_default());
-    let request = UploadTrackRequest { mount, path, bytes, key, offset, data };
+    let request = UploadTrackRequest {
+        mount,
+        path,
+        bytes,
+        key,
+        offset,
+        data,
+        replace: replace.unwrap_or_default(),
+        same_owner: false,
+    };
     Ok(Json(api.admin.upload_track(login.request(request)).await?.into_inner()))
 }
 
@@ -187,7 +198,7 @@ async fn delete_track(
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct TrackSelection {
-    /// Up to 1,000 ids or paths.
+    /// Up to 50,000 ids or paths.
     tracks: Vec<String>,
 }
 

@@ -1,6 +1,6 @@
 //! Errors as problem details (RFC 9457).
 
-use autoradio_proto::failure;
+use autoradio_proto::{consent::Consequences, failure};
 use autoradio_text::Message;
 use axum::{
     http::{HeaderValue, StatusCode, header},
@@ -40,6 +40,9 @@ struct Parts {
     /// The field of the request that was rejected, if one is to blame.
     field: Option<String>,
     advice: Option<Advice>,
+    /// With the code `unconfirmed`: what else the change would do, the worst first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consequences: Option<Vec<String>>,
 }
 
 fn default_code(status: StatusCode) -> &'static str {
@@ -73,7 +76,7 @@ impl Problem {
             title: status.canonical_reason().unwrap_or("Error"),
             status: status.as_u16(),
             detail,
-            parts: Box::new(Parts { reason, field, advice: advice.map(Into::into) }),
+            parts: Box::new(Parts { reason, field, advice: advice.map(Into::into), consequences: None }),
             code: default_code(status),
             retry_after_s: None,
         }
@@ -120,6 +123,12 @@ impl Problem {
 
 impl From<Status> for Problem {
     fn from(status: Status) -> Self {
+        if let Some(Consequences { sentences, .. }) = Consequences::of_status(&status) {
+            let mut problem = Self::conflict(status.message().to_owned()).with_code("unconfirmed");
+            problem.detail += " To make the change, repeat the request with the header Autoradio-Confirm: yes";
+            problem.parts.consequences = Some(sentences);
+            return problem;
+        }
         let http_status = match status.code() {
             _ if failure::is_stale(&status) => StatusCode::PRECONDITION_FAILED,
             Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,

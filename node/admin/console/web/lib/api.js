@@ -10,6 +10,7 @@ import {
   whileTransferring,
 } from "./connection.js";
 import { h } from "./dom.js";
+import { plainWords } from "./messages.js";
 
 /** Longer than a node waits for a majority, so that the node's own explanation arrives first. */
 const TIMEOUT_MS = 15_000;
@@ -62,6 +63,7 @@ const TOO_FEW_SERVERS =
  * @property {string | null} [etag] Sent as If-Match.
  * @property {number} [timeoutMs]
  * @property {unknown} [body] A Blob is sent as it is, anything else as JSON.
+ * @property {boolean} [isConfirmed] The user has agreed to all consequences of the change.
  * @property {string} [filename] For downloads whose response names no file.
  */
 
@@ -71,13 +73,26 @@ export class ApiError extends Error {
    * @param {string} message
    * @param {Partial<Api.Problem>} [problem]
    */
-  constructor(status, message, { field, advice } = {}) {
+  constructor(status, message, { field, advice, consequences } = {}) {
     super(message);
     this.status = status;
     /** The rejected field of the request, if one is to blame. */
     this.field = field;
     this.advice = advice;
+    /** What else the change would do, if it needs a confirmation. */
+    this.consequences = consequences;
   }
+}
+
+/** @type {(consequences: string[]) => Promise<boolean>} */
+let confirmConsequences = async () => false;
+
+/**
+ * Sets the function that asks the user before a change with consequences is saved.
+ * @param {typeof confirmConsequences} confirm
+ */
+export function onConsequences(confirm) {
+  confirmConsequences = confirm;
 }
 
 /**
@@ -85,7 +100,7 @@ export class ApiError extends Error {
  * @param {unknown} error
  */
 export function errorText(error) {
-  const text = (error instanceof Error ? error.message : String(error)).trim();
+  const text = plainWords(error instanceof Error ? error.message : String(error)).trim();
   return (
     text.replace(/^(?!radioctl|autoradio|ffmpeg)[a-z](?=[a-z]*[ :,])/, first => first.toUpperCase()) +
     (/[.!?]$/.test(text) ? "" : ".")
@@ -93,7 +108,7 @@ export function errorText(error) {
 }
 
 /**
- * Whether the error only reports that the user left the page.
+ * Whether the error only reports that the user left the page, or declined the consequences of a change.
  * @param {unknown} error
  */
 export function isAbort(error) {
@@ -143,10 +158,11 @@ async function toError(response, path) {
  * @param {string} path
  * @param {Options} options
  */
-function send(method, path, { query, signal, etag, timeoutMs, body }) {
+function send(method, path, { query, signal, etag, timeoutMs, body, isConfirmed }) {
   const { credentials, headers } = credentialsFor(nodeBase());
   const isRaw = body instanceof Blob;
   if (etag) headers["If-Match"] = etag;
+  if (method !== "GET") headers["Autoradio-Confirm"] = isConfirmed ? "yes" : "ask";
   if (body !== undefined) headers["Content-Type"] = isRaw ? "application/octet-stream" : "application/json";
   const timeout = AbortSignal.timeout(timeoutMs ?? TIMEOUT_MS);
   return fetch(url(path, query), {
@@ -178,6 +194,10 @@ async function exchange(method, path, options, read) {
     } catch (error) {
       options.signal?.throwIfAborted();
       if (error instanceof ApiError) {
+        if (error.consequences && !options.isConfirmed) {
+          if (!(await confirmConsequences(error.consequences))) throw new DOMException("Cancelled", "AbortError");
+          return exchange(method, path, { ...options, isConfirmed: true }, read);
+        }
         // The check shows the login page if the session has ended.
         if (error.status === 401) await failOver();
         throw error;

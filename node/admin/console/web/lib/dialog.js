@@ -88,6 +88,16 @@ export async function confirmDialog({ title, text, confirm, action }) {
 }
 
 /**
+ * Shows what else a change does. Resolves to whether the user still wants it.
+ * @param {string[]} consequences
+ */
+export async function consequencesDialog(consequences) {
+  const options = { title: "This change does more", submit: "Make the change", danger: true, onSubmit: () => true };
+  const items = consequences.map(sentence => h("li", {}, sentence));
+  return Boolean(await formDialog(options, h("ul", {}, items)));
+}
+
+/**
  * @param {string} title
  * @param {Child[]} children
  */

@@ -45,6 +45,11 @@ export function navigate(hash) {
   location.hash = hash;
 }
 
+/** Loads the current page again. */
+export function reloadPage() {
+  dispatchEvent(new HashChangeEvent("hashchange"));
+}
+
 /**
  * Calls `refresh` at an interval until the signal aborts. Calls never overlap, and pause while the tab is hidden.
  * @param {number} intervalMs

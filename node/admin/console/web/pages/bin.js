@@ -1,4 +1,4 @@
-// The bin, which keeps deleted tracks, playlists, shows, uploaded episodes, DJs and mounts.
+// The bin, which keeps deleted tracks, playlists, shows, episodes, DJs and mounts.
 
 import { api } from "../lib/api.js";
 import { formDialog } from "../lib/dialog.js";
@@ -14,10 +14,20 @@ const OPTIONS = { timeoutMs: ITEMS_TIMEOUT_MS };
 /** @param {Api.ItemInfo[]} items */
 const restore = items => restoreItems(items, choice => api.post("bin/restore", choice, OPTIONS));
 
+/**
+ * Earlier versions stay in the bin, because they would undo uploads.
+ * @param {Api.ItemInfo[]} items
+ */
+async function restoreDeleted(items) {
+  const deleted = items.filter(item => !item.is_earlier_version);
+  if (deleted.length === 0) throw new Error("These are earlier versions of tracks. Restore each one by itself.");
+  await restore(deleted);
+}
+
 /** @param {Api.ItemInfo[]} items */
 async function purge(items) {
   const [count, ids] = [plural(items.length, "item"), items.map(item => item.id)];
-  const onSubmit = () => api.post("bin/empty", { items: ids }, OPTIONS);
+  const onSubmit = () => api.post("bin/empty", { items: ids }, { ...OPTIONS, isConfirmed: true });
   const reply = await formDialog(
     { title: `Delete ${count} for good?`, submit: "Delete for good", danger: true, onSubmit },
     itemNames(items),
@@ -58,7 +68,10 @@ export default async function render(page) {
           ),
       },
     ],
-    actions: listed => [control("Restore all listed", restore, listed), control("Delete all listed", purge, listed)],
+    actions: listed => [
+      control("Restore all listed", restoreDeleted, listed),
+      control("Delete all listed", purge, listed),
+    ],
     empty: emptyState({
       icon: "trash",
       title: "The bin is empty",

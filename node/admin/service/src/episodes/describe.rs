@@ -46,7 +46,7 @@ pub(super) fn episode(target: Target<'_>, (key, episode): (BroadcastKey, &Episod
         untrimmed_length_ms: episode.untrimmed.length_ms(),
         trim_start_ms: kept_ms.start,
         trim_end_ms: kept_ms.end,
-        expires_ms: if episode.is_uploaded() { 0 } else { episode.expires_ms(show) },
+        expires_ms: Some(episode.expires_ms(show)).filter(|ms| *ms != u64::MAX).unwrap_or(0),
         guid: episode.guid_in(show.id, &key.episode_id()),
         season: episode.season,
         number: episode.number,

@@ -52,7 +52,9 @@ fn episode_receiver(target: Target<'_>, editor: Editor) -> Result<Receiver, Stat
         let reason = "the broadcast has not ended; to put a file on air, upload it for the broadcast instead";
         return Err(failure::conflict(reason));
     }
-    if scope.catalog.episode(name, show.id, start).is_none() && aired_ms.end + keep_ms(mount, show) <= scope.now_ms {
+    if scope.catalog.episode(name, show.id, start).is_none()
+        && aired_ms.end.saturating_add(keep_ms(mount, show)) <= scope.now_ms
+    {
         return Err(failure::conflict("the episode would have expired already; raise the show's expiry first"));
     }
     Ok(Box::new(move |file, permit| editor.replace(file, permit, aired_ms)))
@@ -131,6 +133,7 @@ async fn upload(mut scope: Scope, mut request: UploadShowAudioRequest) -> Result
     let file = Upload {
         task: editor.task.clone(),
         caller: None,
+        replacing: autoradio_library::Replacing::default(),
         mount: Some(target.name.clone()),
         path: format!("{show}/{start}/{is_episode}/{name}"),
         bytes,

@@ -55,6 +55,7 @@ pub(super) async fn add(
         let file = Upload {
             task: editor.task.clone(),
             caller: None,
+            replacing: autoradio_library::Replacing::default(),
             mount: Some(name.clone()),
             path: format!("{show}/{id}/{}", request.name),
             bytes: request.bytes,

@@ -67,7 +67,17 @@ fn changes(context: &Context, reader: Reader, name: &MountName, period: &Range<u
     };
     let mut changes: Vec<_> = context.raft.read(|machine| {
         let within = machine.audit().filter(|entry| period.contains(&entry.at_ms));
-        within.filter(|entry| is_shown(reader, entry, name, mount)).map(shown).collect()
+        let (within, restored) = (Vec::from_iter(within), format!("mount {name}"));
+        // The audit log has two entries for a restored mount, and the second is not about the mount alone.
+        let is_restore = |at_ms| {
+            within.iter().any(|it| it.at_ms == at_ms && it.action.ends_with("from the bin") && it.target == restored)
+        };
+        let entries = within.iter().filter(|entry| is_shown(reader, entry, name, mount)).map(|entry| shown(entry));
+        let name_restore = |entry: AuditEntry| match entry.action.as_str() {
+            "mount created" if is_restore(entry.at_ms) => AuditEntry { action: "mount restored".into(), ..entry },
+            _ => entry,
+        };
+        entries.map(name_restore).collect()
     });
     changes.reverse();
     changes

@@ -1,43 +1,9 @@
-//! Checks the steps of clocks, and finds the mounts that play a playlist. This module does no IO.
+//! Checks the steps of clocks. This module does no IO.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use autoradio_machine::{
-    Catalog, MountName,
-    library::{Library, NamedPlaylist, Playlist, PlaylistName},
-    show::Show,
-};
+use autoradio_machine::library::{Library, NamedPlaylist, Playlist, PlaylistName};
 use autoradio_text::{Action, Advice, InvalidValue, invalid, shell};
 
 use super::Visible;
-
-/// The playlists with these names, their steps, and the steps of those. Each appears once.
-pub(super) fn with_all_steps<'a, 'b>(
-    library: &'a Library,
-    names: impl IntoIterator<Item = &'b PlaylistName>,
-) -> BTreeMap<&'a PlaylistName, &'a Playlist> {
-    let named = names.into_iter().filter_map(|name| library.playlists.get_key_value(name));
-    let mut pending: Vec<NamedPlaylist<'a>> = named.map(|(name, playlist)| (name, &**playlist)).collect();
-    let mut found = BTreeMap::new();
-    while let Some((name, playlist)) = pending.pop() {
-        if found.insert(name, playlist).is_none() {
-            pending.extend(library.steps(playlist));
-        }
-    }
-    found
-}
-
-/// The mounts that play each playlist: by itself, in a show, or as a step of a clock.
-pub(super) fn users(catalog: &Catalog) -> BTreeMap<&PlaylistName, BTreeSet<&MountName>> {
-    let mut users = BTreeMap::<_, BTreeSet<_>>::new();
-    for (name, mount) in &catalog.mounts {
-        let listed = mount.playlist.iter().map(|it| &it.name).chain(mount.shows.iter().filter_map(Show::playlist));
-        for playlist in with_all_steps(&catalog.library, listed).into_keys() {
-            users.entry(playlist).or_default().insert(name);
-        }
-    }
-    users
-}
 
 /// The clocks that list a playlist.
 pub(super) fn listing<'a>(library: &'a Library, step: &'a PlaylistName) -> impl Iterator<Item = NamedPlaylist<'a>> {

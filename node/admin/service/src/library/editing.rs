@@ -8,14 +8,16 @@ use std::{
 use autoradio_cluster::caller::Requester;
 use autoradio_library::UNDO_MS;
 use autoradio_machine::{
-    MountName,
+    Command, Level, Machine, MountName,
+    bin::BinId,
     library::{Track, TrackId},
 };
 use autoradio_proto::{
     admin::{
-        EditTracksReply, MoveFolderReply, MoveFolderRequest, SetCoverRequest, TRACK_CHUNK_BYTES, TRACKS_PER_CALL_MAX,
-        TrackEdit,
+        DeleteTracksReply, EditTracksReply, MoveFolderReply, MoveFolderRequest, SetCoverRequest, TRACK_CHUNK_BYTES,
+        TRACKS_PER_CHANGE_MAX, TrackEdit,
     },
+    consent::{Consent, Consequences},
     failure,
 };
 use autoradio_text::{Action, advise, invalid};
@@ -23,11 +25,15 @@ use tonic::Status;
 
 use super::{
     Visible, change,
-    edits::{Edit, Plan, Target},
+    edits::{Edit, Target},
     from_library, permit,
     tracks::{info, task},
 };
-use crate::{Context, mounts};
+use crate::{
+    Context,
+    consequences::{self, Rehearsal},
+    mounts,
+};
 
 /// Each track stores its own copy of a cover.
 const COVER_TRACKS_MAX: usize = 100;
@@ -65,32 +71,62 @@ async fn choose(
     Ok(Chosen { visible, ids, owner })
 }
 
-/// Returns the chosen tracks, and the plan that was applied.
+/// Returns the chosen tracks, and the entries that were written.
 async fn apply(
     context: &Context,
     asker: &Requester,
     edit: Edit,
     Chosen { visible, ids, owner }: Chosen,
-) -> Result<(Vec<TrackId>, Arc<Plan>), Status> {
+) -> Result<(Vec<TrackId>, Arc<[Target]>), Status> {
     let (edit, now_ms) = (Arc::new(edit), context.clock.now_ms());
     let planned = edit.clone();
-    let (plan, ids) = visible.search(move |visible| Ok((Arc::new(planned.plan(visible, &ids, now_ms)?), ids))).await?;
+    let plan = move |visible: &Visible| Ok((Arc::<[Target]>::from(planned.plan(visible, &ids, now_ms)?), ids));
+    let (targets, ids) = visible.search(plan).await?;
+    let (rehearsed, all, permitted) = (edit.clone(), targets.clone(), owner.clone());
+    let make = move |rehearsal: &mut Rehearsal| {
+        let mut done = 0;
+        while done < all.len() {
+            let (write, count) = rehearsed.step(&rehearsal.catalog(), permitted.as_ref(), &all[done..])?;
+            if !rehearsal.apply(Command::Library(write))? {
+                return Ok(false);
+            }
+            done += count;
+        }
+        Ok(true)
+    };
+    let asker =
+        &Box::pin(consequences::rehearse(context, asker, make)).await?.ok_or_else(|| mounts::conflict("the tracks"))?;
     let mut done = 0;
-    while done < plan.targets.len() {
-        let (edit, plan, owner) = (edit.clone(), plan.clone(), owner.clone());
-        let step = move |visible: &Visible| edit.step(&visible.catalog, owner.as_ref(), &plan.targets[done..]);
+    while done < targets.len() {
+        let (edit, targets, owner) = (edit.clone(), targets.clone(), owner.clone());
+        let step = move |visible: &Visible| edit.step(&visible.catalog, owner.as_ref(), &targets[done..]);
         done += match change(context, asker, step).await {
             Err(status) if done > 0 => return Err(failure::after(&format!("{done} tracks are changed"), &status)),
             changed => changed?,
         };
     }
-    Ok((ids, plan))
+    Ok((ids, targets))
 }
 
-fn reply(context: &Context, ids: &[TrackId], plan: &Plan) -> EditTracksReply {
+fn reply(context: &Context, ids: &[TrackId]) -> EditTracksReply {
     let all = context.raft.with_catalog(|catalog| catalog.library.tracks.clone());
     let tracks = ids.iter().filter_map(|id| Some(info(*id, all.get(id)?))).collect();
-    EditTracksReply { tracks, warnings: plan.warnings.clone() }
+    EditTracksReply { tracks, warnings: Vec::new() }
+}
+
+pub(super) async fn delete_tracks(
+    context: &Context,
+    asker: &Requester,
+    tracks: Vec<String>,
+) -> Result<DeleteTracksReply, Status> {
+    let find = move |visible: &Visible| find_all(visible, &tracks, TRACKS_PER_CHANGE_MAX);
+    let chosen = choose(context, asker, &Edit::Delete, find).await?;
+    let before = chosen.visible.catalog.library.tracks.clone();
+    let (ids, _) = apply(context, asker, Edit::Delete, chosen).await?;
+    let deleted = ids.iter().filter_map(|id| Some((*id, before.get(id)?)));
+    let (deleted, bin_ids) =
+        deleted.map(|(id, track)| (info(id, track), BinId::Track(track.audio(id)).to_string())).unzip();
+    Ok(DeleteTracksReply { deleted, bin_ids })
 }
 
 pub(super) async fn edit_tracks(
@@ -105,9 +141,10 @@ pub(super) async fn edit_tracks(
         return Ok(EditTracksReply::default());
     }
     let edit = Edit::Fields { edit: Box::new(edit.unwrap_or_default()), may_share_path };
-    let chosen = choose(context, asker, &edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;
-    let (ids, plan) = apply(context, asker, edit, chosen).await?;
-    Ok(reply(context, &ids, &plan))
+    let chosen =
+        choose(context, asker, &edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CHANGE_MAX)).await?;
+    let (ids, _) = apply(context, asker, edit, chosen).await?;
+    Ok(reply(context, &ids))
 }
 
 pub(super) async fn move_folder(
@@ -126,7 +163,9 @@ pub(super) async fn move_folder(
         Some(to) if !to.is_empty() => Track::check_path(to).map_err(|error| failure::invalid(error.in_field("to")))?,
         _ => {}
     }
-    let edit = Edit::Folder { from: from.clone(), to, mount: request.mount };
+    let (leaves_playlists, includes_bin) =
+        (request.leave_playlists, context.raft.read(Machine::level) >= Level::ELEVENTH);
+    let edit = Edit::Folder { from: from.clone(), to, mount: request.mount, leaves_playlists, includes_bin };
     let find = move |visible: &Visible| {
         let ids =
             Vec::from_iter(visible.tracks().filter(|(_, track)| track.path_in(&from).is_some()).map(|(id, _)| id));
@@ -137,9 +176,9 @@ pub(super) async fn move_folder(
         }
     };
     let chosen = choose(context, asker, &edit, find).await?;
-    let (_, plan) = apply(context, asker, edit, chosen).await?;
-    let tracks = plan.targets.iter().filter(|target| matches!(target, Target::Track(_))).count();
-    Ok(MoveFolderReply { tracks: u32::try_from(tracks).unwrap_or(u32::MAX), warnings: plan.warnings.clone() })
+    let (_, targets) = apply(context, asker, edit, chosen).await?;
+    let tracks = targets.iter().filter(|target| matches!(target, Target::Track(_))).count();
+    Ok(MoveFolderReply { tracks: u32::try_from(tracks).unwrap_or(u32::MAX), warnings: Vec::new() })
 }
 
 pub(super) async fn set_cover(
@@ -156,11 +195,15 @@ pub(super) async fn set_cover(
     let discard_ms = context.clock.now_ms() + UNDO_MS;
     let mut edit = Edit::Cover { covers: BTreeMap::new(), discard_ms };
     let chosen = choose(context, asker, &edit, move |visible| find_all(visible, &tracks, COVER_TRACKS_MAX)).await?;
+    // The rehearsal would come after the covers are stored.
+    if asker.consent == Consent::DryRun {
+        return Err(Consequences::default().into_status());
+    }
     if !picture.is_empty() {
         let task = task(context, asker, chosen.owner.clone(), "a cover".into()).await?;
         let covers = context.playout.library().store_covers(task, picture, chosen.ids.clone()).await;
         edit = Edit::Cover { covers: covers.map_err(|error| from_library(&error))?.into_iter().collect(), discard_ms };
     }
-    let (ids, plan) = apply(context, asker, edit, chosen).await?;
-    Ok(reply(context, &ids, &plan))
+    let (ids, _) = apply(context, asker, edit, chosen).await?;
+    Ok(reply(context, &ids))
 }

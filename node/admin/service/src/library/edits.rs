@@ -1,5 +1,6 @@
 //! Decides what an edit does to tracks and playlists. This module does no IO.
 
+mod following;
 mod giving;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,16 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_library::release_cover;
 use autoradio_machine::{
     Catalog, MountName,
-    library::{Cues, LibraryWrite, Playlist, PlaylistName, SeparateCover, Tag, Track, TrackId, TrackTags},
+    bin::BinId,
+    library::{Cues, LibraryWrite, PlaylistName, SeparateCover, Tag, Track, TrackId, TrackTags},
 };
 use autoradio_proto::{admin::TrackEdit, failure};
-use autoradio_text::{Action, InvalidValue, Tags, advise, invalid, plural, unicode};
+use autoradio_text::{Action, InvalidValue, Tags, advise, invalid, unicode};
 use tonic::Status;
 
 use super::{Visible, common_owner, existing_owner, parse_owner};
-
-/// The most playlists that a reply warns about.
-const WARNINGS_MAX: usize = 20;
 
 /// Tracks as they are, and as they will be.
 type Changes<'a> = BTreeMap<TrackId, (&'a Track, Track)>;
@@ -27,7 +26,9 @@ pub(super) enum Edit {
     /// `may_share_path` lets a track take a path that another one has, as `EditTrack` did in release 1.0.0.
     Fields { edit: Box<TrackEdit>, may_share_path: bool },
     /// Moves the paths that lie in a folder, or gives their tracks to a mount.
-    Folder { from: String, to: Option<String>, mount: Option<String> },
+    Folder { from: String, to: Option<String>, mount: Option<String>, leaves_playlists: bool, includes_bin: bool },
+    /// Moves the tracks to the bin.
+    Delete,
     /// The stored cover of each track. A track that has none here loses its uploaded cover. An unused cover may be
     /// deleted from `discard_ms` on.
     Cover { covers: BTreeMap<TrackId, SeparateCover>, discard_ms: u64 },
@@ -36,14 +37,11 @@ pub(super) enum Edit {
 /// An entry of the index that an edit changes.
 #[derive(Clone, Debug)]
 pub(super) enum Target {
-    Playlist(PlaylistName),
+    /// A playlist, and the moved tracks that it keeps.
+    Playlist(PlaylistName, Vec<TrackId>),
     Track(TrackId),
-}
-
-/// An edit that is valid for all its tracks.
-pub(super) struct Plan {
-    pub(super) targets: Vec<Target>,
-    pub(super) warnings: Vec<String>,
+    /// A deleted track or playlist of a folder that moves.
+    Binned(BinId),
 }
 
 fn join(folder: &str, rest: &str) -> String {
@@ -141,7 +139,7 @@ impl Edit {
                 track.paths = edited_paths(old, edit).map_err(failure::invalid)?;
                 edit.mount.as_deref()
             }
-            Self::Folder { from, to, mount } => {
+            Self::Folder { from, to, mount, .. } => {
                 let moved = |path: &String| Some(join(to.as_ref()?, Track::path_below(path, from)?));
                 track.paths = old.paths.iter().map(|path| moved(path).unwrap_or_else(|| path.clone())).collect();
                 mount.as_deref()
@@ -150,6 +148,7 @@ impl Edit {
                 track.cover = covers.get(&id).copied().or(old.cover.filter(|cover| !cover.is_uploaded));
                 None
             }
+            Self::Delete => None,
         };
         if let Some(mount) = mount {
             track.mount = existing_owner(catalog, mount)?;
@@ -160,35 +159,23 @@ impl Edit {
         Ok(track)
     }
 
-    /// The playlist with the new paths of its folders. A folder that is dissolved into the top of the library stays as
-    /// it is, because the playlist would otherwise get all tracks.
-    fn follow(&self, playlist: &Playlist) -> Playlist {
-        let mut playlist = playlist.clone();
-        let Self::Folder { from, to: Some(to), .. } = self else { return playlist };
-        for folder in &mut playlist.folders {
-            if let Some(rest) = Track::path_below(folder, from) {
-                *folder = join(to, rest);
-            } else if unicode::is_same(folder, from) && !to.is_empty() {
-                *folder = unicode::composed(to).into();
-            }
-        }
-        playlist
-    }
-
     /// The mount whose operators may make the edit; `None` if it needs the permission for all mounts.
     pub(super) fn owner(&self, catalog: &Catalog, ids: &[TrackId]) -> Result<Option<MountName>, Status> {
         let new = match self {
             Self::Fields { edit, .. } => edit.mount.as_deref(),
             Self::Folder { mount, .. } => mount.as_deref(),
-            Self::Cover { .. } => None,
+            Self::Cover { .. } | Self::Delete => None,
         };
         let new = new.map(parse_owner).transpose()?;
         let old = ids.iter().filter_map(|id| catalog.library.tracks.get(id)).map(|track| &track.mount);
         Ok(common_owner(old.chain(&new).map(Option::as_ref)))
     }
 
-    /// Checks the edit for all the tracks.
-    pub(super) fn plan(&self, visible: &Visible, ids: &[TrackId], now_ms: u64) -> Result<Plan, Status> {
+    /// Checks the edit for all the tracks. Playlists come first, so that they never lack a track in between.
+    pub(super) fn plan(&self, visible: &Visible, ids: &[TrackId], now_ms: u64) -> Result<Vec<Target>, Status> {
+        if matches!(self, Self::Delete) {
+            return Ok(ids.iter().copied().map(Target::Track).collect());
+        }
         let catalog = &visible.catalog;
         let mut changes = BTreeMap::new();
         for (id, old) in ids.iter().filter_map(|id| Some((*id, &**catalog.library.tracks.get(id)?))) {
@@ -196,41 +183,19 @@ impl Edit {
         }
 
         changes.retain(|_, (old, new)| *old != new);
-        let (mut targets, mut warnings) = (Vec::new(), Vec::new());
+        let mut targets = Vec::new();
         if changes.values().any(|(old, new)| (&old.mount, &old.paths) != (&new.mount, &new.paths)) {
             if !matches!(self, Self::Fields { may_share_path: true, .. }) {
                 check_places(catalog, &changes)?;
             }
             giving::check(catalog, &changes, now_ms)?;
-            for (name, playlist) in catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()))
-            {
-                let (followed, chosen) = (self.follow(playlist), BTreeSet::from_iter(&playlist.tracks));
-                let plays = |playlist: &Playlist, id: &TrackId, track: &Track| {
-                    track.is_usable_by(playlist.mount.as_ref())
-                        && (chosen.contains(id)
-                            || playlist.folders.iter().any(|folder| track.path_in(folder).is_some()))
-                };
-                let played = Vec::from_iter(changes.iter().filter(|(id, (old, _))| plays(playlist, id, old)));
-                if followed != **playlist && !played.is_empty() {
-                    followed.check().map_err(failure::invalid)?;
-                    targets.push(Target::Playlist(name.clone()));
-                    let others = catalog.library.tracks.iter().filter(|(id, _)| !changes.contains_key(*id));
-                    let gained = others.filter(|(id, it)| plays(&followed, id, it) && !plays(playlist, id, it)).count();
-                    if gained > 0 && warnings.len() < WARNINGS_MAX {
-                        warnings.push(format!(
-                            "the playlist {name} now also has {} of the new folder",
-                            plural(gained, "track")
-                        ));
-                    }
-                }
-                let lost = played.iter().filter(|(id, (_, new))| !plays(&followed, id, new)).count();
-                if lost > 0 && warnings.len() < WARNINGS_MAX {
-                    warnings.push(format!("the playlist {name} no longer has {lost} of these tracks"));
-                }
-            }
+            targets.extend(self.following_playlists(visible, &changes, now_ms)?);
         }
         targets.extend(changes.keys().copied().map(Target::Track));
-        Ok(Plan { targets, warnings })
+        let binned = catalog.bin.entries.iter().take_while(|_| matches!(self, Self::Folder { .. }));
+        targets
+            .extend(binned.filter(|(_, entry)| self.follow_in_bin(entry).is_some()).map(|(id, _)| Target::Binned(*id)));
+        Ok(targets)
     }
 
     /// The write for as many of the targets as fit into one, and their number.
@@ -246,14 +211,23 @@ impl Edit {
         while let Some(target) = targets.get(count).filter(|_| write.has_room()) {
             count += 1;
             match target {
-                Target::Playlist(name) => {
+                Target::Playlist(name, kept) => {
                     let Some(old) = catalog.library.playlists.get(name).filter(|it| is_own(&it.mount)) else {
                         continue;
                     };
-                    write = write.playlist(name, Some(&self.follow(old)));
+                    write = write.playlist(name, Some(&self.follow(old, kept)));
+                }
+                Target::Binned(id) => {
+                    let old = catalog.bin.entries.get(id).filter(|it| is_own(&it.item.owner().cloned()));
+                    let Some(new) = old.and_then(|old| self.follow_in_bin(old)) else { continue };
+                    write = write.binned(*id, &new);
                 }
                 Target::Track(id) => {
                     let Some(old) = catalog.library.tracks.get(id).filter(|it| is_own(&it.mount)) else { continue };
+                    if matches!(self, Self::Delete) {
+                        write = write.move_track_to_bin(*id);
+                        continue;
+                    }
                     let new = self.apply(catalog, *id, old)?;
                     write = write.track(*id, &new);
                     if let Self::Cover { discard_ms, .. } = self {

@@ -18,7 +18,7 @@ mod unfinished;
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_library::{LibraryError, Person};
 use autoradio_machine::{
-    Catalog, Command, MountName, Response as Applied,
+    Catalog, Command, MountName,
     bin::Item,
     library::{self, LibraryWrite, Track, TrackId},
 };
@@ -41,6 +41,7 @@ use tonic::{Request, Response, Status};
 
 pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
+    consequences,
     context::{Context, NodeHandle},
     error::{from_raft, from_refusal, no_mount},
     if_match::IfMatch,
@@ -166,8 +167,7 @@ pub(crate) async fn change<T: Send + 'static>(
         let (write, result) =
             Visible::of(raft, asker, mounts::current(raft).await?).await?.search(build.clone()).await?;
         permit(raft, asker, write.mount()).await?;
-        let proposed = raft.propose_as(asker, Command::Library(write)).await.map_err(|error| from_raft(&error))?;
-        if matches!(proposed.response, Applied::Txn { succeeded: true, .. }) {
+        if consequences::propose(context, asker, Command::Library(write)).await? {
             return Ok(result);
         }
     }
@@ -252,7 +252,7 @@ impl Library for AdminService {
         request: Request<DeleteTracksRequest>,
     ) -> Result<Response<DeleteTracksReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks)).await.map(Response::new)
+        editing::delete_tracks(&context, &asker, request.tracks).await.map(Response::new)
     }
 
     async fn list_missing(&self, request: Request<ListMissingRequest>) -> Result<Response<ListMissingReply>, Status> {

@@ -1,15 +1,13 @@
-//! The consequences of a playlist's settings that a person may not expect. This module does no IO.
+//! What a person may not expect of a playlist's settings. This module does no IO.
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::library::{InsertRule, Library, Members, Playlist, Selection, Track};
+use autoradio_machine::library::{InsertRule, Library, Playlist, Selection, Track};
 use autoradio_schedule::Clock;
 use autoradio_timetable::{airings, day_ms, due_periods};
 
 /// Every weekly slot occurs within this time, also if the clocks skip it once.
 const HORIZON_MS: u64 = 15 * 86_400_000;
-/// A smaller playlist is one of a station that is still being set up.
-const SONGS_MIN: usize = 10;
 
 /// The warnings about a new or changed playlist. `library` has the change.
 pub(crate) fn warnings(library: &Library, playlist: &Playlist, clock: &Clock) -> Vec<String> {
@@ -41,25 +39,6 @@ pub(crate) fn warnings(library: &Library, playlist: &Playlist, clock: &Clock) ->
     for (name, step) in library.steps(playlist).filter(|(name, _)| seen.insert(*name)) {
         if !library.has_members(step, clock.now_ms) {
             warnings.push(format!("the step {name} has no tracks yet, and is passed over"));
-        }
-    }
-    warnings
-}
-
-/// Names the playlists that lose at least half of their songs, because a new or changed insert has them.
-pub(crate) fn about_lost_songs(before: &Library, after: &Library, insert: &Playlist, now_ms: u64) -> Vec<String> {
-    let [old, new] = [before, after].map(|library| Members::new(library, insert.mount.as_ref(), now_ms));
-    let is_affected =
-        |it: &Playlist| insert.is_insert() && !it.is_insert() && (it.mount.is_none() || it.mount == insert.mount);
-    let mut warnings = Vec::new();
-    for (name, playlist) in
-        after.playlists.iter().filter(|(name, it)| is_affected(it) && before.playlists.contains_key(*name))
-    {
-        let unsorted = Playlist { shuffle: true, ..Playlist::clone(playlist) };
-        let [had, has] = [&old, &new].map(|members| members.of(&unsorted, now_ms).len());
-        if had >= SONGS_MIN && has <= had / 2 {
-            warnings
-                .push(format!("its tracks no longer play as songs, so the playlist {name} keeps {has} of its {had}"));
         }
     }
     warnings

@@ -23,8 +23,11 @@ use autoradio_settings::{ETag, Resource};
 use autoradio_text::{Action, InvalidValue, advise, invalid, plural, shell};
 use tonic::Status;
 
-use super::{Visible, clocks, common_owner, existing_owner, owner_text, playlist_warnings, references::References};
-use crate::if_match::IfMatch;
+use super::{
+    Visible, clocks, common_owner, existing_owner, owner_text, playlist_warnings,
+    references::{References, folded},
+};
+use crate::{if_match::IfMatch, playlist_users};
 
 /// The most unknown tracks that a reply names.
 const WARNINGS_MAX: usize = 100;
@@ -60,7 +63,7 @@ struct Describer<'a> {
 
 impl<'a> Describer<'a> {
     fn new(catalog: &'a Catalog, now_ms: u64) -> Self {
-        Self { library: &catalog.library, users: clocks::users(catalog), now_ms }
+        Self { library: &catalog.library, users: playlist_users::users(catalog), now_ms }
     }
 
     fn info(&self, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
@@ -189,7 +192,7 @@ fn given(
 ) -> Result<Playlist, Status> {
     let (library, new) = (&catalog.library, Playlist { mount: owner, ..old.clone() });
     if let Some(owner) = &new.mount {
-        if clocks::users(catalog).get(name).is_some_and(|users| users.iter().any(|user| *user != owner)) {
+        if playlist_users::users(catalog).get(name).is_some_and(|users| users.iter().any(|user| *user != owner)) {
             return Err(failure::conflict(format!("another mount plays {name}; take it off that mount first")));
         }
         if let Some((clock, _)) = clocks::listing(library, name).find(|(_, clock)| clock.mount != new.mount) {
@@ -217,7 +220,9 @@ pub(crate) fn wanted(
         request.name.parse().map_err(|error: InvalidValue| failure::invalid(error.in_field("name")))?;
     let mut playlist = if !request.create {
         find(visible, &request.name)?.1.clone()
-    } else if visible.catalog.library.playlists.contains_key(&name) {
+    } else if let Some(name) =
+        visible.catalog.library.playlists.keys().find(|it| folded(it.as_str()) == folded(name.as_str()))
+    {
         return Err(failure::exists(
             invalid!("the playlist {name} exists; choose another name, or edit it").in_field("name"),
         ));
@@ -275,10 +280,8 @@ pub(super) fn put(
     after.catalog.library.playlists.insert(name.clone(), Arc::new(playlist.clone()));
     clocks::check_steps(&after, &name, &playlist).map_err(failure::invalid)?;
     warnings.extend(playlist_warnings::warnings(&after.catalog.library, &playlist, clock));
-    let (old, new) = (&visible.catalog.library, &after.catalog.library);
-    warnings.extend(playlist_warnings::about_lost_songs(old, new, &playlist, clock.now_ms));
     let info = Describer::new(&after.catalog, clock.now_ms).info(&name, &playlist);
-    let old_owner = old.playlists.get(&name).map(|it| it.mount.as_ref());
+    let old_owner = visible.catalog.library.playlists.get(&name).map(|it| it.mount.as_ref());
     let owner = common_owner(old_owner.into_iter().chain([playlist.mount.as_ref()]));
     let write = LibraryWrite::new(owner, visible.catalog.revision).playlist(&name, Some(&playlist));
     Ok((write, PutPlaylistReply { playlist: Some(info), warnings }))

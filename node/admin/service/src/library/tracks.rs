@@ -1,30 +1,23 @@
-//! Uploads, describes, reads and deletes tracks.
+//! Uploads, describes and reads tracks.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{Added, Permission, Task, Upload, UploadState, choices, cover_path};
+use autoradio_library::{Added, Permission, Replacing, Task, Upload, UploadState, cover_path};
 use autoradio_machine::{
-    Catalog, MountName,
-    bin::BinId,
-    library::{Cues, LibraryWrite, Silence, Tag, Track, TrackId, TrackTags},
+    MountName,
+    library::{Cues, Silence, Tag, Track, TrackId, TrackTags},
 };
 use autoradio_proto::{
-    admin::{DeleteTracksReply, SilenceInfo, TRACKS_PER_CALL_MAX, TrackInfo, UploadTrackReply, UploadTrackRequest},
+    admin::{SilenceInfo, TrackInfo, UploadTrackReply, UploadTrackRequest},
     failure,
 };
 use autoradio_text::{Action, advise, duration};
 use bytes::Bytes;
 use tonic::Status;
 
-use super::{
-    Visible, common_owner, existing_owner, from_library, owner_text, parse_owner, permit, person,
-    references::References,
-};
+use super::{Visible, existing_owner, from_library, owner_text, parse_owner, permit, person, references::References};
 use crate::{Context, error::from_refusal};
-
-/// The most playlists and shows that the warning of an upload names.
-const CHOICES_NAMED_MAX: usize = 5;
 
 /// A request for a part of a track's file.
 #[derive(Clone, Debug)]
@@ -129,11 +122,13 @@ pub(super) async fn upload(
     asker: &Requester,
     request: UploadTrackRequest,
 ) -> Result<UploadTrackReply, Status> {
-    let UploadTrackRequest { mount, path, bytes, key, offset, data } = request;
+    let UploadTrackRequest { mount, path, bytes, key, offset, data, replace, same_owner } = request;
     permit(&context.raft, asker, parse_owner(&mount)?.as_ref()).await?;
     let mount = existing_owner(&context.raft.catalog(), &mount)?;
     let task = task(context, asker, mount.clone(), path.clone()).await?;
-    let upload = Upload { task, caller: Some(asker.clone()), mount, path, bytes, key };
+    let other_owner = !same_owner && permit(&context.raft, asker, None).await.is_ok();
+    let replacing = Replacing { other_song: replace, other_owner };
+    let upload = Upload { task, caller: Some(asker.clone()), mount, path: path.clone(), bytes, key, replacing };
     let state = context.playout.library().upload(upload, offset, data, None).await;
     let reply = |state: &str, track| UploadTrackReply {
         state: state.into(),
@@ -148,14 +143,14 @@ pub(super) async fn upload(
         UploadState::Taken(_) => return Err(Status::aborted("another upload has the same path and key; try again")),
         UploadState::Duplicate(id, track) => reply("duplicate", Some(info(id, &track))),
         UploadState::Added(added) => UploadTrackReply {
-            warning: upload_warnings(&context.raft.catalog(), &added).join("; "),
+            warning: upload_warnings(&path, &added).join("; "),
             replaced: added.replaced.is_some(),
             ..reply("added", Some(info(added.id, &added.track)))
         },
     })
 }
 
-fn upload_warnings(catalog: &Catalog, Added { track, replaced, damage, .. }: &Added) -> Vec<String> {
+fn upload_warnings(path: &str, Added { track, replaced, damage, .. }: &Added) -> Vec<String> {
     let mut warnings = Vec::new();
     if !damage.is_empty() {
         warnings.push(format!("parts of it are damaged, and will be left out ({damage})"));
@@ -170,24 +165,14 @@ fn upload_warnings(catalog: &Catalog, Added { track, replaced, damage, .. }: &Ad
         };
         warnings.push(format!("it has a silence of {length} after {start}{others}, which playlists will shorten"));
     }
-    let Some(old) = replaced else { return warnings };
-    let other_path = old.paths.iter().find(|path| !track.has_path(path));
-    let Some((earlier, other_path)) = track.split_from.zip(other_path) else {
-        if old.cues != track.cues {
-            warnings.push("cue points that were set do not fit the new audio, and were reset".into());
-        }
-        return warnings;
-    };
-    // New tags change nothing on air.
-    if !old.sounds_like(track) {
-        warnings.push(format!("it is a new track, because the earlier one stays at {other_path}"));
-        let chosen = choices(catalog, track.added_ms, |id| id == earlier);
-        let mut labels = Vec::from_iter(chosen.iter().take(CHOICES_NAMED_MAX).map(|choice| choice.label.as_str()));
-        labels.extend((chosen.len() > CHOICES_NAMED_MAX).then_some("others"));
-        if !labels.is_empty() {
-            let (labels, path) = (labels.join(", "), track.path());
-            warnings.push(format!("the earlier audio still plays in {labels}; for the new audio, choose {path} there"));
-        }
+    if !track.has_path(path) {
+        warnings.push(format!(
+            "a track with another artist and title is at {path}, so both are kept, and this one is at {}",
+            track.path()
+        ));
+    }
+    if replaced.as_ref().is_some_and(|old| old.cues != track.cues) {
+        warnings.push("cue points that were set do not fit the new audio, and were reset".into());
     }
     warnings
 }
@@ -208,18 +193,4 @@ pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrac
     }
     let data = context.playout.library().read(id, track, request.offset).await.map_err(|error| from_library(&error))?;
     Ok(TrackPart { data, total_bytes: track.bytes, path: track.path().into() })
-}
-
-pub(super) fn delete(visible: &Visible, tracks: &[String]) -> Result<(LibraryWrite, DeleteTracksReply), Status> {
-    if !(1..=TRACKS_PER_CALL_MAX).contains(&tracks.len()) {
-        return Err(failure::invalid(format!("delete 1 to {TRACKS_PER_CALL_MAX} tracks at a time")));
-    }
-    let references = visible.references();
-    let found = tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
-    let owner = common_owner(found.values().map(|track| track.mount.as_ref()));
-    let write = LibraryWrite::new(owner, visible.catalog.revision);
-    let write = found.keys().fold(write, |write, id| write.move_track_to_bin(*id));
-    let bin_ids = found.iter().map(|(id, track)| BinId::Track(track.audio(*id)).to_string());
-    let deleted = found.iter().map(|(id, track)| info(*id, track)).collect();
-    Ok((write, DeleteTracksReply { deleted, bin_ids: bin_ids.collect() }))
 }

@@ -29,12 +29,13 @@ struct Prepared {
 
 /// Adds accounts. Invalid entries are reported in the reply, and the valid entries are added regardless.
 pub(crate) async fn add(
-    raft: &RaftHandle,
+    context: &crate::Context,
     caller: &Requester,
     mount: &MountName,
     listeners: Vec<NewListener>,
     replace: bool,
 ) -> Result<AddListenersReply, Status> {
+    let raft = &context.raft;
     check_count("accounts", listeners.len(), ListWrite::ENTRIES_MAX)?;
     let passwords = listeners.iter().filter(|listener| !listener.password.is_empty()).count();
     check_count("passwords", passwords, LISTENER_PASSWORDS_MAX)?;
@@ -66,7 +67,7 @@ pub(crate) async fn add(
     let was_open = is_open(&catalog);
     let stored = async {
         for _ in 0..ATTEMPTS_MAX {
-            if prepared.is_empty() || store(raft, caller, &catalog, mount, &prepared).await? {
+            if prepared.is_empty() || store(context, caller, &catalog, mount, &prepared).await? {
                 reply.added = prepared.into_iter().map(|prepared| prepared.added).collect();
                 return Ok(reply);
             }
@@ -86,19 +87,20 @@ pub(crate) async fn add(
 
 /// Turns on the mount's `require_account`, then writes the accounts. Returns false if a concurrent change conflicted.
 async fn store(
-    raft: &RaftHandle,
+    context: &crate::Context,
     caller: &Requester,
     catalog: &Catalog,
     mount: &MountName,
     prepared: &[Prepared],
 ) -> Result<bool, Status> {
+    let raft = &context.raft;
     let accounts = prepared.iter().map(|it| (it.added.name.as_str(), Some(&it.account)));
     let accounts = ListWrite::accounts(mount, catalog.revision, accounts);
     if catalog.mounts.get(mount).is_some_and(|settings| !settings.require_account) {
         // Check the limits first, so that a rejected request does not turn on `require_account`.
         let checked = raft.read(|machine| machine.check_values(&Command::List(accounts.clone())));
         checked.map_err(|refusal| from_refusal(&refusal))?;
-        let closed = mounts::change(raft, caller, mount, |settings| {
+        let closed = mounts::change(context, caller, mount, |settings| {
             settings.require_account = true;
             Ok(())
         });

@@ -73,11 +73,12 @@ async fn choose_as_dj(
         Proof::Password(checked) => SecretHash::of(&dj.password_hash) == *checked,
         Proof::Link(link) => raft.catalog().logins.dj_invitations.contains_key(link),
     };
-    let changed = mounts::try_change(raft, caller, mount, |mount| {
+    let change = |mount: &mut autoradio_machine::Mount| {
         let dj = mount.djs.get_mut(name).filter(|dj| is_proved(dj));
         dj.ok_or_else(|| Status::unauthenticated("the proof is outdated"))?.password_hash.clone_from(&hash);
         Ok(())
-    });
+    };
+    let changed = mounts::rewrite(raft, mount, change, |txn| Box::pin(mounts::transact(raft, caller, txn)));
     match changed.await {
         Ok(_) => Ok(Some(hash)),
         Err(status) if status.code() == Code::Unauthenticated => Ok(None),

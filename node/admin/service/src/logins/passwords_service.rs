@@ -130,7 +130,7 @@ impl Passwords for AdminService {
         let name = service::parse(&mount)?;
         let context = self.for_mount(&caller, &name).await?;
         let (password, hash) = password::generate()?;
-        let mount = mounts::try_change(&context.raft, &caller, &name, |mount| {
+        let mount = mounts::try_change(&context, &caller, &name, |mount| {
             mount.djs.get_mut(&dj).ok_or_else(|| djs::no_dj(&name, &dj))?.password_hash.clone_from(&hash);
             Ok(())
         });

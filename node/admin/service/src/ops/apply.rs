@@ -17,13 +17,14 @@ use autoradio_machine::{Catalog, Compare, CompareResult, CompareTarget, DeleteRe
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount},
+    consent::Consent,
     failure,
 };
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use self::plan::{Plan, Step, invalid_mount, plan};
-use crate::{context::Context, files, mounts, shows};
+use crate::{consequences, context::Context, files, mounts, shows};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -52,9 +53,14 @@ pub(super) async fn run(
     let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref())).await;
     let mut plan = planned.map_err(|error| Status::internal(error.to_string()))??;
     check_against_store(context, &catalog, &plan)?;
-    if !dry_run {
+    if dry_run {
+        plan.warnings
+            .extend(consequences::between(context, caller, catalog.clone(), plan.after.clone()).await?.sentences);
+    } else {
+        consequences::check(context, caller, catalog.clone(), plan.after.clone()).await?;
         assign_passwords(&mut plan.mounts).await?;
     }
+    let caller = &caller.with_consent(Consent::Yes);
     let unchanged = u32::try_from(plan.unchanged).unwrap_or(u32::MAX);
     let mut reply = ApplyMountsReply { unchanged, applies_all_kinds: true, ..ApplyMountsReply::default() };
     match Box::pin(write_all(context, caller, &catalog, &plan, dry_run, &mut reply.changes)).await {
@@ -66,9 +72,6 @@ pub(super) async fn run(
     let names = plan.mounts.iter().map(|step| step.name.clone()).collect();
     reply.warnings = plan.warnings;
     reply.warnings.extend(Box::pin(crate::expiry::after_mounts(context, names, &catalog)).await);
-    if has_shows {
-        reply.warnings.extend(Box::pin(crate::expiry::after_episodes(context, &catalog)).await);
-    }
     Ok(reply)
 }
 
@@ -185,6 +188,6 @@ async fn write(context: &Context, caller: &Requester, catalog: &Catalog, steps: 
             None => Op::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() }),
         });
     }
-    let is_written = mounts::transact(&context.raft, caller, txn).await?;
+    let is_written = mounts::write(context, caller, txn).await?;
     is_written.then_some(()).ok_or_else(|| Status::aborted("mounts were changed concurrently; try again"))
 }

@@ -12,9 +12,10 @@ mod receivers;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
-    ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, ExportRequest,
-    HookInfo, ListDjDigestsReply, ListDjDigestsRequest, ListHooksReply, ListHooksRequest, ReadImportRecordReply,
-    ReadImportRecordRequest, TestHookRequest, WriteImportRecordReply, WriteImportRecordRequest, ops_server::Ops,
+    ApplyMountsReply, ApplyMountsRequest, CheckDryRunReply, CheckDryRunRequest, DeleteHookRequest, DoctorReply,
+    DoctorRequest, EventsRequest, ExportRequest, HookInfo, ListDjDigestsReply, ListDjDigestsRequest, ListHooksReply,
+    ListHooksRequest, ReadImportRecordReply, ReadImportRecordRequest, TestHookRequest, WriteImportRecordReply,
+    WriteImportRecordRequest, ops_server::Ops,
 };
 use tonic::{Request, Response, Status};
 
@@ -34,6 +35,10 @@ impl Ops for AdminService {
     async fn events(&self, request: Request<EventsRequest>) -> Result<Response<events::EventStream>, Status> {
         let asker = Requester::of(&request);
         events::follow(self.for_viewer(&asker).await?, asker).map(Response::new)
+    }
+
+    async fn check_dry_run(&self, request: Request<CheckDryRunRequest>) -> Result<Response<CheckDryRunReply>, Status> {
+        self.for_viewer(&Requester::of(&request)).await.map(|_| Response::new(CheckDryRunReply {}))
     }
 
     async fn add_hook(&self, request: Request<HookInfo>) -> Result<Response<HookInfo>, Status> {

@@ -25,7 +25,7 @@ pub(super) async fn manage(call: &PanelRequest, asker: &Requester, mount: &Mount
             call.may_change()?;
             let (name, password) = (required("username")?.to_owned(), required("password")?.to_owned());
             let listener = NewListener { name, password, ..NewListener::default() };
-            let reply = accounts::add(raft, asker, mount, vec![listener], false).await?;
+            let reply = accounts::add(&call.context, asker, mount, vec![listener], false).await?;
             Some(match reply.rejected.first() {
                 Some(rejected) => format!("User add failed: {}", rejected.reason),
                 None if reply.added.is_empty() => "User already exists - not added".to_owned(),

@@ -71,7 +71,7 @@ async fn destinations(call: &PanelRequest, mount: &MountName) -> Result<String, 
 }
 
 pub(super) async fn kill_source(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
-    djs::kick(&call.context.raft, asker, mount).await?;
+    djs::kick(&call.context, asker, mount).await?;
     Ok(call.format.response("Source Removed", true))
 }
 
@@ -98,7 +98,7 @@ async fn move_clients(call: &PanelRequest, asker: &Requester, mount: &MountName)
 /// Works like `radioctl edit-mount --fallback`. An empty value clears the fallback.
 async fn set_fallback(call: &PanelRequest, asker: &Requester, name: &MountName) -> Result<String, Status> {
     let asked = call.head.parameter("fallback").ok_or_else(|| missing("fallback"))?;
-    let changed = mounts::change(&call.context.raft, asker, name, |mount| {
+    let changed = mounts::change(&call.context, asker, name, |mount| {
         mount.fallback = asked.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
         crate::files::check(&call.context.raft, mount)?;
         fallback::check(&call.view, name, mount)

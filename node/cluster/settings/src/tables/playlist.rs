@@ -110,7 +110,7 @@ settings_table! {
             OptionalBool,
             "Whether listeners see the titles of its inserts, and royalty reports list them",
         )
-        .default("true for a track with an artist, and an ISRC or a minute's length"),
+        .default("true for a track with an artist, and an ISRC or a length of 100 s"),
         requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners request its tracks"),
     }
     combined {

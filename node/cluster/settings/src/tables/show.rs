@@ -98,7 +98,7 @@ settings_table! {
             LongDuration(Publishing::EXPIRE_S),
             "How long an episode is public, from the end of its broadcast",
         )
-        .default("14d")
+        .default("never for a podcast, and otherwise 14d")
         .parser(parse_expiry)
         .restriction(),
         author: Setting::new("author", "Author", Text("TEXT"), "The feed's author").default("the mount's name"),
@@ -143,8 +143,7 @@ impl Resource for Show {
             relay_allow_private: self.relay().map(|relay| relay.allow_private),
             repeat_of: self.repeat_of().map(|id| id.to_string()),
         };
-        let expire_s = self.publishing.expire_s.or(Some(Publishing::EXPIRE_DEFAULT_S));
-        ShowSettings { expire_s, ..read_fields(self, combined) }
+        read_fields(self, combined)
     }
 
     fn update(&mut self, settings: &ShowSettings) -> Result<(), InvalidValue> {

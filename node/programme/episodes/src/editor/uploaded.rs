@@ -1,10 +1,10 @@
-//! Adds and deletes episodes that have no broadcast, and stores the covers of episodes.
+//! Adds episodes that have no broadcast, deletes episodes, and stores the covers of episodes.
 
 use std::{fs::File, io, io::Write};
 
-use autoradio_library::{LibraryError, UNDO_MS, WorkPermit, length_max};
+use autoradio_library::{LibraryError, UNDO_MS, WorkPermit, length_max, retention::BUILD_WINDOW_S};
 use autoradio_machine::{
-    COVER_BYTES_MAX, Catalog, UniqueId,
+    COVER_BYTES_MAX, Catalog, Level, Machine, UniqueId,
     library::{BroadcastKey, Clip, Episode, EpisodeSource, LibraryWrite, Track},
 };
 use autoradio_media::sniff::image_type;
@@ -74,11 +74,19 @@ impl Editor {
         })
     }
 
-    /// Moves an uploaded episode to the bin. The episode of a broadcast would be built again.
+    /// Moves the episode to the bin.
     pub fn delete(&self) -> BoxFuture<'_, Result<(), LibraryError>> {
-        Box::pin(self.write(|catalog, write, _| match self.episode(catalog) {
+        let level = self.library.context().raft.read(Machine::level);
+        Box::pin(self.write(move |catalog, write, now_ms| match self.episode(catalog) {
             Some((key, old)) if old.is_uploaded() => Ok(write.move_episode_to_bin(key)),
-            Some(_) => Err("the episode of a broadcast expires by itself; withdraw it instead".into()),
+            Some(_) if level < Level::ELEVENTH => {
+                Err("upgrade all nodes first, or withdraw the episode instead".into())
+            }
+            // It would be built again.
+            Some((_, old)) if now_ms < old.aired_ms.end + BUILD_WINDOW_S * 1_000 => {
+                Err("an episode can be deleted two days after its broadcast; until then, withdraw it".into())
+            }
+            Some((key, _)) => Ok(write.move_episode_to_bin(key)),
             None => Ok(write),
         }))
     }

@@ -12,7 +12,7 @@ use jiff::tz::TimeZone;
 /// No broadcast is longer.
 const WEEK_MS: u64 = 7 * 86_400_000;
 
-/// The time from which an episode may be deleted. `None` if it was uploaded, or while a repeat plays it or would play it.
+/// The time from which an episode may be deleted. `None` if a person made its audio, or while a repeat plays it or would play it.
 #[must_use]
 pub fn kept_until_ms(
     catalog: &Catalog,
@@ -24,7 +24,7 @@ pub fn kept_until_ms(
     let is_repeated = |start_ms| catalog.repeated(name, show.id, start_ms).is_some_and(|(it, _)| it == *key);
     let is_needed = mount.shows.iter().any(|other| other.repeat_of() == Some(show.id))
         && [now_ms, now_ms.saturating_sub(86_400_000)].into_iter().any(is_repeated);
-    (!is_needed && !episode.is_uploaded()).then(|| episode.aired_ms.end.saturating_add(keep_ms(mount, show)))
+    (!is_needed && !episode.is_handmade()).then(|| episode.aired_ms.end.saturating_add(keep_ms(mount, show)))
 }
 
 /// The keys of the entries that have expired.

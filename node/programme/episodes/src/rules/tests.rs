@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc};
 use autoradio_library::retention::collections;
 use autoradio_machine::{
     Catalog, FALLBACK_PRIORITY, Mount, MountName, RELAY_PRIORITY, Recording, Slot, UniqueId,
-    library::{BroadcastKey, Chapter, Clip, Episode, Trim},
+    library::{BroadcastKey, Chapter, Clip, Episode, EpisodeSource, Trim},
     show::{Content, Recurrence, Show, Times},
 };
 use autoradio_recording::RecordedSource;
@@ -185,6 +185,20 @@ fn episode_is_stored_for_the_longest_setting_and_while_a_repeat_needs_it() {
     assert_eq!(expired_at(Some(20 * 86_400), &shows[..1], "31T00:00"), (1, 1));
     assert_eq!(expired_at(None, &shows, "31T00:00"), (1, 1));
     assert_eq!(expired_at(None, &[], "13T00:00"), (1, 1), "the show was deleted");
+}
+
+#[test]
+fn podcast_and_uploaded_audio_stay_by_default() {
+    let expired_of = |expire_s, source| {
+        let mut podcast = show(1, "Tue 18:00-19:00");
+        (podcast.publishing.podcast, podcast.publishing.expire_s) = (true, expire_s);
+        let mut catalog = station(None, &[podcast]);
+        add(&mut catalog, 1, "05T18:00");
+        Arc::make_mut(catalog.library.episodes.get_mut(&key(1, "05T18:00")).unwrap()).source = source;
+        expired(&catalog, &collections(&catalog)[0], &TimeZone::UTC, ms("31T00:00")).episodes.len()
+    };
+    assert_eq!([None, Some(60)].map(|expire_s| expired_of(expire_s, EpisodeSource::Broadcast)), [0, 1]);
+    assert_eq!(expired_of(Some(60), EpisodeSource::Replacement), 0);
 }
 
 #[test]

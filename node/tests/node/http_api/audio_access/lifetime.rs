@@ -86,7 +86,7 @@ async fn new_rule_ends_probes_fallbacks_and_links_that_predate_it() {
     let (probe, status) = station.open(&anyone, "/open", "Range: bytes=0-1\r\n").await;
     assert_eq!(status, 200);
 
-    station.owner.send("PATCH mounts/open", json!({ "settings": { "private": true } })).await.expect(200);
+    station.owner.confirming("yes", "PATCH mounts/open", &json!({ "settings": { "private": true } })).await.expect(200);
     until_closed(probe).await;
     let metrics = station.get(&anyone, "/metrics").await.1;
     assert!(metrics.contains(r#"autoradio_access_disconnected_total{reason="revoked"} 1"#), "a rule closed the probe");

@@ -32,7 +32,7 @@ function stateCell({ state, expires_ms, kept_until_ms }) {
   const [words, untilMs] = state === "public" ? ["Until", expires_ms] : ["Kept until", kept_until_ms];
   return [
     badge(label, tone),
-    // An uploaded episode has neither time.
+    // An episode that stays has neither time.
     untilMs !== null &&
       untilMs > 0 &&
       detail([`${words} `, h("span", { class: "nowrap", title: formatDateTime(untilMs) }, formatDate(untilMs))]),
@@ -62,7 +62,7 @@ export function episodeTable({ mayEdit, refresh, emptyText }) {
       action("Trim", trimEpisode),
       action("Replace audio", replaceAudio),
       episode.state === "withdrawn" ? action("Restore", restore) : action("Withdraw", withdraw),
-      episode.source === "upload" && !isDj() && action("Delete", deleteEpisode),
+      !isDj() && action("Delete", deleteEpisode),
     );
   }
   /** @type {import("../../lib/table.js").Column<Api.EpisodeInfo>[]} */

@@ -82,7 +82,7 @@ export function dropCard(page, owner, onIdle) {
     return [button(label, () => chooser.click(), { icon: "upload" }), chooser];
   };
   const description =
-    "MP3, AAC, M4A, Ogg, FLAC, WAV and more. A file replaces the audio of the track at the same path.";
+    "MP3, AAC, M4A, Ogg, FLAC, WAV and more. A file replaces the audio of the track at the same path, unless both artist and title differ.";
   const element = card(
     { title: "Add music", description, actions: owner.element },
     sharedPlaylistsNotice(owner.control),

@@ -2,13 +2,15 @@
 
 import { api, apiPath, errorText, mountPath } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
-import { fill, h } from "../../lib/dom.js";
-import { checkboxList, field, input, select } from "../../lib/form.js";
+import { fill, h, setText } from "../../lib/dom.js";
+import { checkbox, checkboxList, field, input, select } from "../../lib/form.js";
 import { plural } from "../../lib/format.js";
 import { toast } from "../../lib/toast.js";
 import { notice } from "../../lib/ui.js";
 import { canManage } from "../parts/mount-playlists.js";
+import { sendInChunks } from "../parts/chunked-upload.js";
 import { trackLabel, trackName } from "../parts/tracks.js";
+import { MEDIA_TYPES } from "../parts/upload.js";
 import { coverPicture } from "./cover.js";
 import { gainField, tagField } from "./fields.js";
 import { folderField } from "./folder-field.js";
@@ -19,11 +21,11 @@ import { TAGS, commonText, tagEdit } from "./tags.js";
 
 /** @typedef {import("../../lib/form.js").Values} Values */
 
-const TRACKS_PER_REQUEST = 1000;
+const TRACKS_PER_REQUEST = 50_000;
 /** Each track stores its own copy of a cover. */
 const COVERS_MAX = 100;
-/** The node moves a large folder in several steps. */
-const MOVE_TIMEOUT_MS = 300_000;
+/** The node changes many tracks in several steps. */
+const PATIENT = { timeoutMs: 300_000 };
 /** These differ from song to song. */
 const TAGS_OF_ONE_SONG = ["title", "track_number", "isrc"];
 const KEEP_OWNER = "keep";
@@ -71,12 +73,8 @@ async function inRequests(tracks, send, tracksPerRequest = TRACKS_PER_REQUEST) {
  * @param {string} text Reports the success.
  */
 async function applyEdit(tracks, edit, text) {
-  /** @type {string[]} */
-  const warnings = [];
-  await inRequests(tracks, async ids =>
-    warnings.push(...(await api.post("tracks/edit", { tracks: ids, edit })).warnings),
-  );
-  return { text, warnings };
+  await inRequests(tracks, ids => api.post("tracks/edit", { tracks: ids, edit }, PATIENT));
+  return { text, warnings: [] };
 }
 
 /** @param {Api.TrackInfo} track */
@@ -153,15 +151,20 @@ export async function moveTracks(selected) {
   /** @param {Values} values */
   const onSubmit = values => {
     const folder = cleanFolder(values.folder);
-    return applyEdit(tracks, { folder }, `Moved ${name} to ${folder || "the top of the library"}.`);
+    return applyEdit(
+      tracks,
+      { folder, leave_playlists: !values.keep },
+      `Moved ${name} to ${folder || "the top of the library"}.`,
+    );
   };
   const hint =
-    "Pick a folder from the list, or type a new one such as Jazz/Live. Leave it empty for the top of the library. Playlists of the old folder no longer play the tracks.";
+    "Pick a folder from the list, or type a new one such as Jazz/Live. Leave it empty for the top of the library.";
   return report(
     await formDialog(
       { title: `Move ${name}`, submit: "Move", onSubmit },
       note,
       folderField("Folder", "folder", { value: parentOf(tracks[0].paths[0]), hint }),
+      checkbox("keep", "Keep them in their playlists", { checked: true }),
     ),
   );
 }
@@ -206,10 +209,33 @@ export async function coverTracks(selected) {
   );
 }
 
+/**
+ * Resolves to whether the track has got another file.
+ * @param {Api.TrackInfo} track
+ */
+export async function replaceFile(track) {
+  const [{ mount, paths }, progress] = [track, h("p", { class: "muted", role: "status" })];
+  const chooser = input("file", { type: "file", accept: MEDIA_TYPES, required: true });
+  const onSubmit = async () => {
+    const [path] = paths;
+    const reply = await sendInChunks(
+      { file: chooser.files?.[0] ?? new File([], path), path },
+      (chunk, query) => api.post("tracks", chunk, { query: { ...query, mount, path, replace: true } }),
+      text => setText(progress, text),
+    );
+    const text =
+      reply.state === "added" ? `Replaced the file of ${trackName(track)}.` : "The track has this file already.";
+    return { text, warnings: reply.warning ? [reply.warning] : [] };
+  };
+  const hint = "The track keeps its path, your edits and its playlists. The present file moves to the bin.";
+  const options = { title: `Replace the file of ${trackName(track)}`, submit: "Replace", onSubmit };
+  return report(await formDialog(options, field("File", chooser, { hint }), progress));
+}
+
 /** @param {Api.TrackInfo[]} selected */
 export async function deleteTracks(selected) {
   const { tracks, name } = changeable(selected);
-  const action = () => inRequests(tracks, ids => api.post("tracks/delete", { tracks: ids }));
+  const action = () => inRequests(tracks, ids => api.post("tracks/delete", { tracks: ids }, PATIENT));
   const text = "The audio leaves the library and every playlist, and moves to the bin.";
   const isDeleted = await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete", action });
   if (isDeleted) toast(`Deleted ${name}.`);
@@ -231,7 +257,7 @@ export async function moveFolder(folder, mounts) {
       mount: values.mount === KEEP_OWNER ? undefined : values.mount,
     };
     if (body.to === undefined && body.mount === undefined) throw new Error("Enter another path, or choose a mount.");
-    const { tracks, warnings } = await api.post("track-folders/move", body, { timeoutMs: MOVE_TIMEOUT_MS });
+    const { tracks, warnings } = await api.post("track-folders/move", body, PATIENT);
     return { to, text: `${to === folder ? "Changed" : "Moved"} ${plural(tracks, "track")}.`, warnings };
   };
   const hint = "Change its name, or pick the folder to move it into. Playlists that play the folder follow it.";

@@ -4,7 +4,7 @@ import { api, apiPath } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
 import { field, form, input } from "../../lib/form.js";
 import { formatBytes, formatDateTime, formatDuration, formatNumber } from "../../lib/format.js";
-import { navigate } from "../../lib/page.js";
+import { navigate, reloadPage } from "../../lib/page.js";
 import { canCreateMounts } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, facts, pageHeader, showError, whileBusy } from "../../lib/ui.js";
@@ -18,7 +18,7 @@ import { ownerChoices } from "./owner.js";
 import { folderHref, parentOf } from "./paths.js";
 import { addToPlaylist } from "./playlist-target.js";
 import { TAGS, tagEdit } from "./tags.js";
-import { deleteTracks, enqueue, giveTracks, listen } from "./track-actions.js";
+import { deleteTracks, enqueue, giveTracks, listen, replaceFile } from "./track-actions.js";
 
 /** @typedef {(track: Api.TrackInfo) => void} OnSaved */
 
@@ -42,7 +42,7 @@ function tagsCard(track, onSaved) {
     }
     toast("Saved the tags.");
   };
-  const hint = `Its folder decides which playlists have the track.${track.paths.length > 1 ? ` A new path replaces all ${track.paths.length} paths.` : ""}`;
+  const hint = "The track stays in its playlists, and joins those that play its new folder.";
   const path = input("path", { value: track.paths[0], required: true, spellcheck: "false" });
   return card(
     { title: "Tags", description: "Your changes stay when the file is replaced." },
@@ -121,6 +121,9 @@ export async function trackPage({ params, root, signal }, mounts) {
   const give = async () => {
     if (await giveTracks([track], mounts)) show(await api.get(apiPath("tracks", track.id), { signal }));
   };
+  const replace = async () => {
+    if (await replaceFile(track)) reloadPage();
+  };
   const back = h("a");
   const header = pageHeader(trackName(track), {
     description: back,
@@ -128,6 +131,7 @@ export async function trackPage({ params, root, signal }, mounts) {
       canCreateMounts() && button("Listen", () => listen(track)),
       players.length > 0 && button("Queue", () => enqueue(track, players)),
       ownerChoices(mounts).length > 0 && button("Add to playlist", () => addToPlaylist([track], mounts)),
+      canManage(track) && button("Replace file", replace),
       canManage(track) && ownerChoices(mounts).length > 1 && button("Give to mount", give),
       canManage(track) && button("Delete", remove, { kind: "danger" }),
     ],

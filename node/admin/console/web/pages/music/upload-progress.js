@@ -10,7 +10,7 @@ const NAMED = [
   ["replaced", "Replaced the track's audio. The old audio is in the bin."],
   ["unsupported", "Skipped: this format is not supported. Convert it to FLAC or MP3."],
   ["hidden", "Skipped: it is hidden. To add it, choose the file by itself."],
-  ["duplicate", "Skipped: the library already has this audio."],
+  ["duplicate", "Skipped: the track at this path already has this audio."],
   ["cancelled", "Cancelled. Add it again to resume."],
   ["other", "Skipped: not an audio file."],
 ];

@@ -18,7 +18,8 @@ const SEARCH_DELAY_MS = 400;
 const KINDS = { dj: "DJ", dns: "DNS name", "api-token": "API token" };
 
 /** @param {Api.ItemInfo} item */
-const kindOf = ({ kind }) => KINDS[kind] ?? kind[0].toUpperCase() + kind.slice(1);
+const kindOf = ({ kind, is_earlier_version }) =>
+  is_earlier_version ? "Earlier version" : (KINDS[kind] ?? kind[0].toUpperCase() + kind.slice(1));
 
 /** @param {Api.ItemInfo} item */
 export const itemName = item => `${kindOf(item)} ${item.name}${item.mount && ` on ${item.mount}`}`;

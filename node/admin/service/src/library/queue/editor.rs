@@ -13,7 +13,7 @@ use autoradio_text::{Action, advise, invalid};
 use jiff::tz::TimeZone;
 use tonic::Status;
 
-use crate::library::{clocks::with_all_steps, find_track};
+use crate::{library::find_track, playlist_users::with_all_steps};
 
 /// An entry that starts within this time may be on its way to the listeners before an edit reaches playout.
 const IMMINENT_MS: i64 = 10_000;

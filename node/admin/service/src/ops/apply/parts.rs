@@ -159,10 +159,9 @@ impl Parts<'_> {
 
     fn warn_about_shows(&self, mount: &Mount, earlier: &[Show], clock: &Clock, report: &mut Report) {
         let schedule = Schedule { view: self.view, name: self.name, mount, zone: &clock.zone, now_ms: clock.now_ms };
-        let saved = mount.shows.iter().map(|show| (show, earlier.iter().find(|it| it.id == show.id), Some(show)));
-        let deleted = earlier.iter().filter(|show| mount.show(show.id).is_none()).map(|show| (show, Some(show), None));
-        for (show, before, after) in saved.chain(deleted).filter(|(_, before, after)| before != after) {
-            let all = warnings::after_change(&schedule, before, after);
+        let saved = mount.shows.iter().map(|show| (show, earlier.iter().find(|it| it.id == show.id)));
+        for (show, before) in saved.filter(|(show, before)| *before != Some(show)) {
+            let all = warnings::after_change(&schedule, before, show);
             report.warnings.extend(all.iter().map(|warning| self.subject("show", &show.name).about(warning)));
         }
     }
