@@ -78,6 +78,8 @@ class ShowsTest(support.BrowserTest):
         dialog.get_by_label("Episodes expire after").fill("7d")
         self.assert_accessible(page)
         press(dialog, "Create show")
+        expect(page.get_by_text("anna may send to /week.mp3 only during their shows.")).to_be_visible()
+        press(page, "Make the change")
         expect(tuesday).to_have_text(f"{MARKUP} 20:00–22:00")
         wanted = {"slots": ["Tue 20:00-22:00"], "djs": ["anna"], "cover": "file:cover.png", "expire_s": 7 * 86_400}
         self.assertLessEqual(wanted.items(), self.settings("/week.mp3")[MARKUP].items())
@@ -215,6 +217,8 @@ class ShowsTest(support.BrowserTest):
         expect(dialog).to_contain_text("Check your licence")
         dialog.get_by_label("Listen again").check()
         press(dialog, "Save")
+        expect(page.get_by_text("The show Talk on /talk.mp3 publishes 1 earlier episode.")).to_be_visible()
+        press(page, "Make the change")
         press(page.get_by_role("dialog", name="Saved, with a warning"), "Done")
         expect(episodes).to_contain_text("Public")
         press(episodes, f"Replace audio: {MARKUP}")
