@@ -179,7 +179,7 @@ impl DjSession {
     /// The range does not lie within one of the DJ's own shows.
     pub async fn download(&self, range_ms: Range<u64>) -> Result<RecordingDownload, Status> {
         let shows = self.own_shows().await;
-        let Some((range_ms, id)) = shows.iter().find_map(|(show, id)| Some((within(&range_ms, show)?, id))) else {
+        let Some((_, id)) = shows.iter().find(|(show, _)| is_within(&range_ms, show)) else {
             return Err(Status::permission_denied("a DJ can download only a range within one of their own shows"));
         };
         let caller = Downloader::Dj { name: self.name.clone(), show: *id };
@@ -197,12 +197,8 @@ fn deleted() -> Status {
     Status::unauthenticated("this DJ's account was deleted")
 }
 
-/// The part of a range that belongs to a show, unless the range reaches well beyond it.
-fn within(range_ms: &Range<u64>, show: &RecordedShow) -> Option<Range<u64>> {
-    /// A running show's times move a little while its records are written, so a listing is soon outdated.
-    const DRIFT_MS_MAX: u64 = 5_000;
-    let part = range_ms.start.max(show.from_ms)..range_ms.end.min(show.until_ms);
-    (!part.is_empty() && (part.start - range_ms.start).max(range_ms.end - part.end) <= DRIFT_MS_MAX).then_some(part)
+fn is_within(range_ms: &Range<u64>, show: &RecordedShow) -> bool {
+    !range_ms.is_empty() && show.from_ms <= range_ms.start && range_ms.end <= show.until_ms
 }
 
 #[cfg(test)]
@@ -211,9 +207,12 @@ mod tests {
 
     #[test]
     fn download_must_lie_within_one_show() {
-        let show = RecordedShow { from_ms: 10_000, until_ms: 20_000, ..Default::default() };
-        let parts =
-            [11_000..19_000, 9_000..21_000, 4_000..20_000, 10_000..40_000, 20_000..21_000].map(|it| within(&it, &show));
-        assert_eq!(parts, [Some(11_000..19_000), Some(10_000..20_000), None, None, None]);
+        let shows =
+            [(10, 20), (30, 40)].map(|(from_ms, until_ms)| RecordedShow { from_ms, until_ms, ..Default::default() });
+        for (start, end, expected) in
+            [(10, 20, true), (31, 39, true), (9, 20, false), (10, 21, false), (10, 40, false), (10, 0, false)]
+        {
+            assert_eq!(shows.iter().any(|show| is_within(&(start..end), show)), expected, "{start}..{end}");
+        }
     }
 }
