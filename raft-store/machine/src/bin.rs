@@ -25,7 +25,7 @@ use crate::{
     values,
 };
 
-pub(crate) const PREFIX: &str = "autoradio/cluster/bin/";
+const PREFIX: &str = crate::schema::BIN_PREFIX;
 /// Beyond this number, the oldest entries expire early. The bin can hold a full library, and every node keeps it in
 /// memory.
 pub const ENTRIES_MAX: usize = 250_000;

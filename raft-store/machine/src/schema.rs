@@ -5,6 +5,7 @@ use bytes::Bytes;
 
 use crate::{
     Event, LeaseId, MOUNTS_PREFIX, MountName, Origin, Refusal, SETTINGS_PREFIX, Setting,
+    bin::BinEntry,
     file::{NAMES, RENDITIONS},
     job::TRANSCODERS_PREFIX,
     member::MEMBERS_PREFIX,
@@ -16,6 +17,7 @@ use crate::{
 pub(crate) const ROOT: &str = "autoradio/";
 /// The exclusive end of the range of all keys below [`ROOT`]. `0` is the byte after `/`.
 pub(crate) const ROOT_END: &[u8] = b"autoradio0";
+pub(crate) const BIN_PREFIX: &str = "autoradio/cluster/bin/";
 /// The prefix of cluster-wide jobs. Each job defines its own keys, and `apply` does not validate them.
 const JOBS_PREFIX: &str = "autoradio/jobs/";
 
@@ -103,6 +105,10 @@ pub(crate) fn check_delete(keys: &[Bytes]) -> Result<Vec<Bytes>, Refusal> {
 pub(crate) fn dependent_keys<'a>(keys: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
     let mount = |key: &Bytes| if let Ok(KeyKind::Mount(mount)) = kind(key) { Some(origin_key(&mount)) } else { None };
     keys.into_iter().filter_map(mount).collect()
+}
+
+pub(crate) fn check_bin_entry(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
+    BinEntry::from_json(value).map(drop).map_err(|reason| invalid(key, reason))
 }
 
 pub(crate) fn invalid(key: &[u8], reason: impl Into<String>) -> Refusal {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::BinId;
+use super::{BinEntry, BinId};
 use crate::{
     Budget, Identity, Machine, Mount, MountIdentity, MountName, PutRequest, Refusal, Response, library::LibraryWrite,
     quota,
@@ -72,6 +72,17 @@ impl RestoredMount {
 
     fn identity(&self) -> Option<MountIdentity> {
         MountIdentity::from_json(self.identity.as_ref()?.as_bytes()).ok()
+    }
+}
+
+impl LibraryWrite {
+    /// Also replaces a track or a playlist in the bin, unless it has left. Needs [`crate::Level::ELEVENTH`].
+    #[must_use]
+    pub fn binned(self, id: BinId, entry: &BinEntry) -> Self {
+        match entry.to_json() {
+            Some(json) => self.with_bin_entry(&id.to_string(), json),
+            None => self,
+        }
     }
 }
 

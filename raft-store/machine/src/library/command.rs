@@ -12,10 +12,7 @@ use super::{
 };
 use crate::{
     Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
-    bin::{self, BinEntry, BinId},
-    listening::check_room,
-    quota::VERSION_BYTES,
-    schema,
+    listening::check_room, quota::VERSION_BYTES, schema,
 };
 
 /// Among the names of a write's entries, this starts those of the bin.
@@ -66,10 +63,8 @@ impl LibraryWrite {
         self.with(&LibraryKey::Track(id), None::<&Track>)
     }
 
-    /// Also replaces a track or a playlist in the bin, unless it has left. Needs [`Level::ELEVENTH`].
-    #[must_use]
-    pub fn binned(mut self, id: BinId, entry: &BinEntry) -> Self {
-        self.entries.extend(entry.to_json().map(|json| (format!("{BIN}{id}"), Some(json))));
+    pub(crate) fn with_bin_entry(mut self, id: &str, json: Bytes) -> Self {
+        self.entries.extend([(format!("{BIN}{id}"), Some(json))]);
         self
     }
 
@@ -129,7 +124,7 @@ impl LibraryWrite {
 
     pub(super) fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
         let key = |name: &str| match name.strip_prefix(BIN) {
-            Some(id) => Bytes::from([bin::PREFIX, id].concat()),
+            Some(id) => Bytes::from([schema::BIN_PREFIX, id].concat()),
             None => Bytes::from([PREFIX, name].concat()),
         };
         self.entries.iter().map(move |(name, value)| (key(name), value.as_ref()))
@@ -178,7 +173,7 @@ impl Machine {
         }
         let is_unchanged = |key: &[u8]| match self.store.get(key) {
             Some(stored) => stored.version.mod_revision <= write.read_revision,
-            None => BinId::of(key).is_none(),
+            None => !key.starts_with(schema::BIN_PREFIX.as_bytes()),
         };
         let succeeded = write.writes().all(|(key, _)| is_unchanged(&key));
         for (key, value) in write.writes().filter(|_| succeeded) {
@@ -195,9 +190,9 @@ impl Machine {
         let (mut tracks, mut playlists, mut episodes, mut uploads, mut downloads) = (0, 0, 0, 0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
-            if BinId::of(&key).is_some() {
+            if key.starts_with(schema::BIN_PREFIX.as_bytes()) {
                 self.require_level(Level::ELEVENTH)?;
-                BinEntry::from_json(value).map_err(|reason| schema::invalid(&key, reason))?;
+                schema::check_bin_entry(&key, value)?;
                 continue;
             }
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
