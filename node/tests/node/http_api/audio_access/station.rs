@@ -99,7 +99,9 @@ impl Station {
         let mut station =
             Self { cluster, owner, is_auth_on, own_password, dj_password, recorded, placeholders, encoders };
         let transcode = json!({ "source": PRIVATE, "codec": "mp3" });
-        station.create(PRIVATE, json!({ "private": true, "record_s": 3600, "rewind_s": 3600, "sid": 1 })).await;
+        // The encoders send silence, which would not count as a show.
+        let private = json!({ "private": true, "record_s": 3600, "rewind_s": 3600, "sid": 1, "silence_after_ms": 0 });
+        station.create(PRIVATE, private).await;
         let copy = json!({ "transcode": transcode, "record_s": 3600, "rewind_s": 3600, "sid": 2 });
         let copy_password = station.create(COPY, copy).await;
         station.create("/dj/idle", json!({ "transcode": transcode })).await;
