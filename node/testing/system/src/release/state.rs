@@ -26,6 +26,11 @@ const VOLATILE: [&str; 4] = ["answered_by", "etag", "header", "ready"];
 /// The stored fields of a mount in radioctl's output. The others describe what is on air.
 const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
 
+/// `autoradio/origins/`, as etcdctl prints the start of a key.
+const ORIGINS_IN_BASE64: &str = "YXV0b3JhZGlvL29yaWdpbnMv";
+
+const EARLIER_DEFAULT_EXPIRY_S: u64 = 14 * 86_400;
+
 /// What a node reported about its stored state.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct State {
@@ -252,9 +257,9 @@ fn remove_volatile(value: &mut Value) {
 fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => {
-            fields
-                .iter()
-                .for_each(|(name, value)| differences(value, &current[name], &format!("{path}.{name}"), found));
+            for (name, value) in fields.iter().filter(|(name, _)| !is_dropped_by_upgrade(recorded, current, name)) {
+                differences(value, &current[name], &format!("{path}.{name}"), found);
+            }
         }
         (Value::Array(old), Value::Array(new))
             if path.ends_with(".feed_problems") && old.iter().all(|problem| new.contains(problem)) => {}
@@ -268,6 +273,18 @@ fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<St
         _ if recorded == current => {}
         _ => found.push(format!("{path} was {recorded} and is {current}")),
     }
+}
+
+/// Whether the changelog announces that an upgrade removes this field: what was stored about earlier sources, the
+/// expiry of a show that never chose one, and that of audio that a person uploaded.
+fn is_dropped_by_upgrade(recorded: &Value, current: &Value, field: &str) -> bool {
+    current[field].is_null()
+        && match field {
+            "value" => recorded["key"].as_str().is_some_and(|key| key.starts_with(ORIGINS_IN_BASE64)),
+            "expire_s" => recorded[field] == EARLIER_DEFAULT_EXPIRY_S,
+            "kept_until_ms" | "expires_ms" => recorded["source"] == "replacement",
+            _ => false,
+        }
 }
 
 #[cfg(test)]
