@@ -312,8 +312,9 @@ fn settings<M: Settings, const ALL: bool>(table: &Table) -> Result<M, Mistake> {
 fn options<M: Settings, const ALL: bool>(table: &Table) -> Result<Options<M, ALL>, Mistake> {
     let command = Options::<M, ALL>::augment_args(Command::new("file").no_binary_name(true).disable_help_flag(true));
     let splits_urls = |key: &str| M::TABLE.iter().any(|it| it.name == key && matches!(it.kind, Kind::Group(_)));
-    // A file uses TOML arrays for lists, so a comma must not split a value.
-    let command = command.mut_args(|option| option.value_delimiter(None));
+    // A comma splits a text as it does in the option, but not an item of a TOML array.
+    let is_array = |name: &str| table.iter().any(|(key, value)| value.is_array() && key.replace('_', "-") == name);
+    let command = command.mut_args(|it| if is_array(it.get_id().as_str()) { it.value_delimiter(None) } else { it });
     let mut words = Vec::new();
     for (key, value) in table {
         let key = key.replace('_', "-");
@@ -327,7 +328,9 @@ fn options<M: Settings, const ALL: bool>(table: &Table) -> Result<Options<M, ALL
                 Value::Boolean(is_set) if !option.get_action().takes_values() => {
                     words.extend(is_set.then(|| format!("--{key}")));
                 }
-                value if splits_urls(&key) => words.push(format!("--{key}={}", text(&key, value)?.replace(',', "\\,"))),
+                value if splits_urls(&key) && is_array(&key) => {
+                    words.push(format!("--{key}={}", text(&key, value)?.replace(',', "\\,")))
+                }
                 value => words.push(format!("--{key}={}", text(&key, value)?)),
             }
         }
@@ -346,6 +349,7 @@ fn text(key: &str, value: &Value) -> Result<String, Mistake> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
+        Value::Float(number) => Ok(number.to_string()),
         Value::Boolean(flag) => Ok(flag.to_string()),
         Value::Datetime(time) => Ok(time.to_string()),
         other => Err(Mistake::new(key, format!("{key} does not accept a value of the TOML type {}", other.type_str()))),
@@ -393,6 +397,16 @@ mod tests {
             (relay.urls, relay.on_demand, relay.allow_private),
             (vec!["http://a.test/1,http://2".into()], true, false)
         );
+    }
+
+    #[test]
+    fn text_means_what_its_option_does() {
+        let read = |lines: &str| super::read(format!("[playlists.a]\n{lines}").as_bytes()).unwrap();
+        assert_eq!(
+            read("genre = 'Pop, Rock'\ninsert-at-minutes = '20,50'\ncrossfade = 2.5\nshuffle = 'yes'"),
+            read("genre = ['Pop', 'Rock']\ninsert-at-minutes = [20, 50]\ncrossfade = '2500ms'\nshuffle = true")
+        );
+        assert_ne!(read("genre = 'Pop, Rock'"), read("genre = ['Pop, Rock']"));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use autoradio_proto::admin::CalendarReply;
 use autoradio_text::{
     clock::{ClockTime, Notation},
+    date::{self, DateError, Side},
     duration::{DurationError, Period},
     quantity::{Ambiguous, skip},
 };
@@ -29,6 +30,9 @@ pub(crate) enum TimeError {
     /// The text has two readings.
     #[error("{0:?} is ambiguous: {1}")]
     Ambiguous(String, Ambiguous),
+    /// The text begins with a wrong date.
+    #[error("{0:?} is not a valid time: {1}")]
+    Date(String, DateError),
     /// The text is not a month.
     #[error("{0:?} is not a valid month: give the year and the month, such as 2026-12")]
     NotAMonth(String),
@@ -46,13 +50,6 @@ pub(crate) enum TimeError {
     /// The time is outside the supported years.
     #[error("the time is out of range: {0}")]
     OutOfRange(#[from] jiff::Error),
-}
-
-/// The side of now on which a time lies if its text names none, as in `2h` or `14:00`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Side {
-    Past,
-    Future,
 }
 
 /// The cluster's time zone and its current time.
@@ -89,7 +86,7 @@ impl Calendar {
     /// Like [`Self::parse_ms`], but a day without a time stands for its last millisecond.
     pub(crate) fn parse_end_ms(&self, text: &str) -> Result<u64, TimeError> {
         let time = self.parse(text, Side::Past)?;
-        let is_day = !text.contains(':') && self.date(&text.trim().to_ascii_lowercase()).is_some();
+        let is_day = date::parse(text, self.now.date(), Side::Past).is_ok();
         Ok(if is_day { millis(&time.checked_add(1.day())?).saturating_sub(1) } else { millis(&time) })
     }
 
@@ -106,17 +103,27 @@ impl Calendar {
 
     fn parse(&self, typed: &str, side: Side) -> Result<ZonedDateTime, TimeError> {
         let text = typed.trim().to_ascii_lowercase();
+        let ambiguous = |readings| Err(TimeError::Ambiguous(typed.into(), readings));
+        let mut clock = text.as_str();
         let time = match offset(typed, side) {
+            Ok(_) if ClockTime::read(&mut clock).is_ok_and(|it| it.has_minutes) && clock.is_empty() => {
+                return ambiguous(Ambiguous(format!("{text}m"), text.replace('h', ":")));
+            }
             Ok((period, side)) => self.shifted(period, side),
-            Err(DurationError::Ambiguous(readings)) => return Err(TimeError::Ambiguous(typed.into(), readings)),
+            Err(DurationError::Ambiguous(readings)) => return ambiguous(readings),
             Err(_) if text == "now" => Some(self.now.clone()),
-            Err(_) => match text.strip_suffix(" midnight") {
-                Some(day) if self.date(day).is_some() => {
-                    let readings = Ambiguous(format!("{day} 00:00"), format!("{day} 24:00"));
-                    return Err(TimeError::Ambiguous(typed.into(), readings));
+            Err(_) => {
+                let mut rest = text.as_str();
+                match date::read_day(&mut rest, self.now.date(), side) {
+                    Ok(Some(day)) if rest.trim() == "midnight" => {
+                        return ambiguous(Ambiguous(format!("{day} 00:00"), format!("{day} 24:00")));
+                    }
+                    Ok(day) => self.absolute(&text, day.map(|day| (day, rest)), side),
+                    Err(DateError::Invalid) => None,
+                    Err(DateError::Ambiguous(readings)) => return ambiguous(readings),
+                    Err(error) => return Err(TimeError::Date(typed.into(), error)),
                 }
-                _ => self.absolute(&text, side),
-            },
+            }
         };
         time.ok_or_else(|| TimeError::NotATime(typed.into()))
     }
@@ -128,33 +135,28 @@ impl Calendar {
         self.now.checked_add(if side == Side::Past { span.negate() } else { span }).ok()
     }
 
-    fn absolute(&self, text: &str, side: Side) -> Option<ZonedDateTime> {
+    /// `dated` is the day with which the text begins, and the rest.
+    fn absolute(&self, text: &str, dated: Option<(Date, &str)>, side: Side) -> Option<ZonedDateTime> {
         let (now, zone) = (&self.now, self.now.time_zone().clone());
         if let Ok(instant) = text.parse::<Timestamp>() {
             return Some(instant.to_zoned_datetime(zone));
         }
-        // Without a day, `2026` and `1h30` must not be taken for times of day.
-        let is_named = text.contains(':') || text.ends_with(['m', 'n', 't', '.']);
+        let on_day = dated.and_then(|(day, mut clock)| {
+            skip(&mut clock, &[",", "at"]);
+            if clock.is_empty() { Some(day.into()) } else { time_of_day(day, clock) }
+        });
+        // Without a day, `2026` must not be taken for a time of day.
+        let is_named = !text.ends_with(|c: char| c.is_ascii_digit()) || text.contains(':');
         let civil = match (time_of_day(now.date(), text).filter(|_| is_named), side) {
             (Some(today), Side::Past) if today > now.datetime() => today.yesterday().ok()?,
             (Some(today), Side::Future) if today <= now.datetime() => today.tomorrow().ok()?,
             (Some(today), _) => today,
             (None, _) => {
                 let whole = [text.to_owned(), format!("{text}-01"), format!("{text}-01-01")];
-                let (day, clock) = text.split_once(' ').unwrap_or((text, "0:00"));
-                whole.iter().find_map(|text| text.parse().ok()).or_else(|| time_of_day(self.date(day)?, clock))?
+                whole.iter().find_map(|text| text.parse().ok()).or(on_day)?
             }
         };
         civil.to_zoned_datetime(zone).ok()
-    }
-
-    fn date(&self, text: &str) -> Option<Date> {
-        match text {
-            "yesterday" => self.now.date().yesterday().ok(),
-            "today" => Some(self.now.date()),
-            "tomorrow" => self.now.date().tomorrow().ok(),
-            _ => text.parse().ok(),
-        }
     }
 
     /// Parses a range, which ends now at the latest. `default_from` receives the range's last millisecond.
@@ -246,11 +248,9 @@ fn offset(text: &str, default: Side) -> Result<(Period, Side), DurationError> {
 
 /// Parses a time on `date`, such as `14:00:05` or `2pm`. An hour alone is rejected if it may lack a `pm`.
 fn time_of_day(date: Date, mut text: &str) -> Option<DateTime> {
-    if let Some(time) = ["%H:%M:%S", "%H:%M"].into_iter().find_map(|format| Time::strptime(format, text.trim()).ok()) {
-        return Some(date.to_datetime(time));
-    }
     let clock = ClockTime::read(&mut text).ok().filter(|it| it.has_minutes || it.notation != Notation::Short)?;
-    date.to_datetime(Time::MIN).checked_add(i64::from(clock.minutes).minutes()).ok().filter(|_| text.is_empty())
+    let seconds = i64::from(clock.minutes) * 60 + i64::from(clock.seconds);
+    date.to_datetime(Time::MIN).checked_add(seconds.seconds()).ok().filter(|_| text.is_empty())
 }
 
 fn timestamp(time_ms: u64) -> Timestamp {
@@ -291,6 +291,9 @@ pub(crate) mod tests {
             ("2026-03-29 02:30", "2026-03-29T03:30:00+02:00"),
             ("today noon", "2026-12-27T12:00:00+01:00"),
             ("2026-07-04 8:15 PM", "2026-07-04T20:15:00+02:00"),
+            ("24.12.2026", "2026-12-24T00:00:00+01:00"),
+            ("Friday at 5:59:50pm", "2026-12-25T17:59:50+01:00"),
+            ("1h30 ago", "2026-12-27T20:00:00+01:00"),
             ("10pm", "2026-12-26T22:00:00+01:00"),
             ("1.5d", "2026-12-26T09:30:00+01:00"),
             ("P1DT2H", "2026-12-26T19:30:00+01:00"),
@@ -300,8 +303,7 @@ pub(crate) mod tests {
         ] {
             assert_eq!(calendar.rfc3339(calendar.parse_ms(typed).unwrap()), meant, "{typed}");
         }
-        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today 8", "99999y"]
-        {
+        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "25:00", "25:00:00", "today 8", "99999y"] {
             assert!(matches!(calendar.parse_ms(typed), Err(TimeError::NotATime(_))), "{typed}");
         }
     }
@@ -319,11 +321,12 @@ pub(crate) mod tests {
             ("midnight", "2026-12-28T00:00:00+01:00"),
             ("tomorrow", "2026-12-28T00:00:00+01:00"),
             ("2027-06-30 24:00", "2027-07-01T00:00:00+02:00"),
+            ("Tuesday 18:00", "2026-12-29T18:00:00+01:00"),
             ("2028", "2028-01-01T00:00:00+01:00"),
         ] {
             assert_eq!(calendar.rfc3339(calendar.parse_future_ms(typed).unwrap()), meant, "{typed}");
         }
-        for typed in ["3M", "3600", "tomorrow midnight"] {
+        for typed in ["3M", "3600", "tomorrow midnight", "20h30", "1/2/2027 8pm"] {
             assert!(matches!(calendar.parse_future_ms(typed), Err(TimeError::Ambiguous(..))), "{typed}");
         }
         assert!(calendar.parse_future_ms("1969-01-01T00:00Z").is_err());

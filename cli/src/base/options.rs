@@ -6,9 +6,8 @@ use autoradio_proto::admin::{MountSettings, TranscodeSettings};
 use autoradio_settings::{Json, Kind, Setting, Settings as Message};
 use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches,
-    builder::{PossibleValue, PossibleValuesParser},
+    builder::{BoolishValueParser, PossibleValue, PossibleValuesParser},
     error::ErrorKind,
-    value_parser,
 };
 use serde_json::Value;
 
@@ -210,7 +209,7 @@ fn split_urls(list: &str) -> Vec<String> {
 }
 
 fn boolean(option: Arg) -> Arg {
-    option.value_name("true|false").value_parser(value_parser!(bool))
+    option.value_name("true|false").value_parser(BoolishValueParser::new()).hide_possible_values(true)
 }
 
 /// A JSON object with a field for each setting that was given, apart from moments.

@@ -22,10 +22,7 @@ const EXPANDED_BYTES_MAX: usize = 16 << 20;
 
 /// Decodes and parses the file. Bytes that are invalid in the file's encoding are tolerated only in comments.
 pub(super) fn read(bytes: &[u8]) -> Result<Document, String> {
-    let file = match declared_encoding(bytes) {
-        Some(label) => TextFile::decode_declared(bytes, label).map_err(|error| error.to_string())?,
-        None => TextFile::decode(bytes),
-    };
+    let file = TextFile::decode_xml(bytes, "UTF-8").map_err(|error| error.to_string())?;
     let text = file.text();
     for range in outside_comments(text) {
         file.check(range).map_err(|error| {
@@ -34,12 +31,6 @@ pub(super) fn read(bytes: &[u8]) -> Result<Document, String> {
     }
     check_markup(text).and_then(|()| check_entities(text))?;
     parser::parse(text)
-}
-
-/// The encoding that the XML declaration names. The parser checks the declaration's syntax later.
-fn declared_encoding(bytes: &[u8]) -> Option<&str> {
-    let declaration = bytes.trim_ascii_start().strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
-    Some(quoted(std::str::from_utf8(declaration).ok()?.split_once("encoding")?.1)).filter(|label| !label.is_empty())
 }
 
 /// The byte ranges of `text` that are not comments.

@@ -363,6 +363,16 @@ impl Mount {
         self.fallback_mounts().chain(&self.variants).chain(self.transcode.as_ref().map(|transcode| &transcode.source))
     }
 
+    /// The DJ who logs in with this name. Its case does not matter, unless that leaves several accounts.
+    #[must_use]
+    pub fn dj_for_login(&self, name: &str) -> Option<(&String, &Dj)> {
+        self.djs.get_key_value(name).or_else(|| {
+            let lower = name.to_lowercase();
+            let mut similar = self.djs.iter().filter(|(other, _)| other.to_lowercase() == lower);
+            similar.next().filter(|_| similar.next().is_none() && self.username.to_lowercase() != lower)
+        })
+    }
+
     /// What happens when a source is silent. `None` if the mount's sources are not watched.
     #[must_use]
     pub fn silence_rule(&self) -> Option<SilenceRule> {

@@ -42,7 +42,21 @@ pub(crate) fn is_http_url(url: &str) -> bool {
     !host.is_empty() && is_plain && url.len() <= URL_BYTES_MAX
 }
 
+/// Rejects a URL of another protocol than HTTP and HTTPS, and names it.
+pub(crate) fn check_scheme(url: &str) -> Result<(), InvalidValue> {
+    let is_other = |scheme: &&str| {
+        (1..=10).contains(&scheme.len())
+            && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            && !["http", "https"].contains(&scheme.to_ascii_lowercase().as_str())
+    };
+    match url.split_once("://").map(|(scheme, _)| scheme).filter(is_other) {
+        Some(scheme) => Err(invalid!("{scheme}:// is not supported; only HTTP and HTTPS addresses work")),
+        None => Ok(()),
+    }
+}
+
 fn check_url(url: &str) -> Result<(), InvalidValue> {
+    check_scheme(url)?;
     if !is_http_url(url) {
         let url = redact::url(url);
         return Err(invalid!("{url:?} is not a valid stream URL; give one such as https://radio.example.org/live.mp3"));

@@ -12,14 +12,15 @@ mod record;
 mod run;
 
 use std::{
-    net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
-use autoradio_azuracast::{Backup, Database, Station};
+use autoradio_azuracast::{Backup, Database, Schema, Station};
+use autoradio_text::address::not_public;
 use clap::Args;
+use jiff::tz::TimeZone;
 use tokio::{net::lookup_host, task::spawn_blocking, time::timeout};
 use url::Url;
 
@@ -48,6 +49,20 @@ pub(crate) struct Options {
     /// AzuraCast: also undo what was edited or deleted here since the last import
     #[arg(long)]
     overwrite: bool,
+    /// AzuraCast: the time zone of all mounts from now on. Needed if a station's clocks change on other days than the cluster's
+    #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
+    timezone: Option<String>,
+    /// AzuraCast: import a backup of a newer release although it has unknown settings for access or for what plays
+    #[arg(long)]
+    accept_unknown: bool,
+    /// AzuraCast: let the standby's relays connect to any address, such as one of the cluster's own
+    #[arg(long, requires = "standby")]
+    allow_private: bool,
+}
+
+fn parse_zone(text: &str) -> Result<String, String> {
+    let zone = TimeZone::get(text).ok().and_then(|zone| zone.iana_name().map(str::to_owned));
+    zone.ok_or_else(|| "give a time zone such as Europe/Berlin or UTC".into())
 }
 
 fn parse_standby(text: &str) -> Result<Url, String> {
@@ -75,14 +90,10 @@ fn select<'a>(database: &'a Database, names: &[String]) -> Result<Vec<&'a Statio
 }
 
 /// A relay may reach a private address only if it is told to. A name that does not resolve here counts as public.
-async fn standby(url: &Url) -> Standby {
-    let is_private = |address: IpAddr| match address {
-        IpAddr::V4(address) => address.is_private() || address.is_loopback(),
-        IpAddr::V6(address) => address.is_unique_local() || address.is_loopback(),
-    };
+async fn standby(url: &Url, allow_private: bool) -> Standby {
     let found = timeout(LOOKUP_TIMEOUT, lookup_host(format!("{}:0", url.host_str().unwrap_or_default()))).await;
     let mut addresses = found.into_iter().flatten().flatten();
-    Standby { url: url.clone(), is_private: addresses.any(|address| is_private(address.ip())) }
+    Standby { url: url.clone(), is_private: allow_private || addresses.any(|it| not_public(it.ip()).is_some()) }
 }
 
 impl Session {
@@ -101,11 +112,21 @@ impl Session {
         let backup =
             Arc::new(backup.map_err(|error| unreadable(path, format_args!("nothing was changed, because {error}")))?);
         let stations = select(&backup.database, &options.station)?;
+        let unknown = Vec::from_iter(backup.database.unknown_values.iter().map(String::as_str)).join(", ");
+        if !unknown.is_empty() && !options.accept_unknown {
+            return Err(CliError::Usage(format!(
+                "import: nothing was changed, because the backup is from an AzuraCast after {}, and has unknown settings \
+                that may decide who has access or what plays: {unknown}; upgrade autoradio, or skip them with --accept-unknown",
+                Schema::newest().release
+            )));
+        }
         let standby = match &options.standby {
-            Some(url) => Some(standby(url).await),
+            Some(url) => Some(standby(url, options.allow_private).await),
             None => None,
         };
-        let job = run::Job { path, backup: &backup, stations, standby, overwrite: options.overwrite, dry_run };
+        let timezone = options.timezone.as_deref();
+        let job =
+            run::Job { path, backup: &backup, stations, standby, timezone, overwrite: options.overwrite, dry_run };
         Box::pin(run::import(self, job)).await
     }
 }

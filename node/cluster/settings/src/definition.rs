@@ -77,10 +77,6 @@ impl Kind {
         let typed = if unit * *valid.end() < 30 * duration::DAY { text.to_lowercase() } else { text.to_owned() };
         let count = duration::count(duration::parse(&typed)?, unit)?;
         let is_valid_in_days = duration::parse_count(&format!("{text}d"), unit).is_ok_and(|it| valid.contains(&it));
-        // A limit of days, such as that of a listener's time, is not meant to be under a minute.
-        if matches!(self, Self::Duration(_)) && valid.contains(&count) && unit * *valid.end() >= 30 * duration::DAY {
-            duration::check_bare_number(text, duration::MINUTE, duration::HOUR)?;
-        }
         if matches!(self, Self::LongDuration(_)) && valid.contains(&count) && is_valid_in_days {
             return Err(Ambiguous(format!("{}s", text.trim()), format!("{}d", text.trim())).into());
         }
@@ -119,6 +115,8 @@ pub struct Setting {
     pub is_argument: bool,
     /// The settings that cannot be given together with this one.
     pub excludes: &'static [&'static str],
+    /// The unit in which people think of a duration, if that is not seconds.
+    pub(crate) usual_unit: Option<Duration>,
     /// Replaces the kind's way to parse what people type.
     pub(crate) parser: Option<Parser>,
 }
@@ -140,6 +138,7 @@ impl Setting {
             is_restriction: false,
             is_argument: false,
             excludes: &[],
+            usual_unit: None,
             parser: None,
         }
     }
@@ -182,6 +181,10 @@ impl Setting {
 
     pub(crate) const fn excludes(self, excludes: &'static [&'static str]) -> Self {
         Self { excludes, ..self }
+    }
+
+    pub(crate) const fn usual_unit(self, unit: Duration) -> Self {
+        Self { usual_unit: Some(unit), ..self }
     }
 
     pub(crate) const fn parser(self, parser: Parser) -> Self {

@@ -1,6 +1,6 @@
 //! Conversion between a stored field and its counterpart in the API.
 
-use std::{collections::BTreeSet, fmt::Display, str::FromStr};
+use std::{fmt::Display, str::FromStr};
 
 use autoradio_machine::{
     Condition, Fallback, MountName, Slot,
@@ -169,7 +169,7 @@ impl Item for TimeOfDay {
     }
 
     fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
-        Ok(BTreeSet::from_iter(parse_each::<Self>(texts)?).into_iter().collect())
+        Self::parse_all(texts)
     }
 }
 

@@ -1,13 +1,20 @@
 //! Parses, checks and prints the value of one setting, in its JSON form.
 
-use std::{fmt::Display, ops::RangeInclusive};
+use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 
 use autoradio_machine::format_time;
-use autoradio_text::{InvalidValue, duration, invalid};
+use autoradio_text::{
+    InvalidValue,
+    duration::{self, DurationError, HOUR, MINUTE, check_bare_number},
+    invalid,
+};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::{Kind, Setting};
+
+/// A number up to the minutes of a day may be meant in a setting's usual unit.
+const BARE_SECONDS_MIN: Duration = Duration::from_secs(24 * 60 + 1);
 
 pub(crate) fn reason(error: impl Display) -> InvalidValue {
     error.to_string().into()
@@ -24,10 +31,27 @@ impl Setting {
             return parser(text);
         }
         match self.kind {
-            Kind::Duration(_) | Kind::LongDuration(_) => self.kind.parse_duration(text).map(Into::into).map_err(reason),
-            Kind::Count(_) | Kind::Number(_) => text.parse::<u32>().map(Into::into).map_err(reason),
-            Kind::Integer(_) => text.parse::<i32>().map(Into::into).map_err(reason),
+            Kind::Duration(_) | Kind::LongDuration(_) => self.parse_duration(text).map(Into::into),
+            Kind::Count(_) | Kind::Number(_) => text.trim().parse::<u32>().map(Into::into).map_err(reason),
+            Kind::Integer(_) => text.trim().parse::<i32>().map(Into::into).map_err(reason),
+            Kind::List(..) => Ok(text.trim().into()),
             _ => Ok(text.into()),
+        }
+    }
+
+    fn parse_duration(&self, text: &str) -> Result<u32, InvalidValue> {
+        let (valid, unit) = self.kind.duration_range().ok_or_else(|| reason(DurationError::Invalid))?;
+        if ["off", "none"].iter().any(|word| text.trim().eq_ignore_ascii_case(word)) {
+            return if valid.contains(&0) { Ok(0) } else { Err("give a duration, or clear the setting".into()) };
+        }
+        if let Some(usual) = self.usual_unit {
+            let is_minutes = usual == HOUR && text.trim().parse().is_ok_and(|number: f64| number > 24.0);
+            check_bare_number(text, BARE_SECONDS_MIN, if is_minutes { MINUTE } else { usual }).map_err(reason)?;
+        }
+        match self.kind.parse_duration(text).map_err(reason)? {
+            count if count < *valid.start() => Err(reason(DurationError::TooShort(unit * *valid.start()))),
+            count if count > *valid.end() => Err(reason(DurationError::TooLong(unit * *valid.end()))),
+            count => Ok(count),
         }
     }
 

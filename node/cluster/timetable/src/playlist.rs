@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use autoradio_machine::library::{InsertRule, Playlist};
-use autoradio_text::duration::MINUTE_MS;
+use autoradio_text::duration::{DAY_MS, HOUR_MS, MINUTE_MS};
 use jiff::{
     SignedDuration,
     civil::{Date, DateTime},
@@ -31,6 +31,15 @@ fn within_dates(playlist: &Playlist, local: Range<DateTime>) -> Option<Range<Dat
 /// slot, or for each day if it has no slots, so they can touch and overlap.
 #[must_use]
 pub fn due_periods(playlist: &Playlist, zone: &TimeZone, during: &Range<u64>) -> Vec<Range<u64>> {
+    periods(playlist, zone, during).into_iter().map(|period| period.real).collect()
+}
+
+struct Period {
+    local: Range<DateTime>,
+    real: Range<u64>,
+}
+
+fn periods(playlist: &Playlist, zone: &TimeZone, during: &Range<u64>) -> Vec<Period> {
     let dates = calendar::dates_around(zone, during);
     let local: Vec<Range<DateTime>> = if playlist.slots.is_empty() {
         calendar::each_date(dates).map(|date| date.into()..add_days(date, 1).into()).collect()
@@ -38,9 +47,9 @@ pub fn due_periods(playlist: &Playlist, zone: &TimeZone, during: &Range<u64>) ->
         playlist.slots.iter().flat_map(|slot| calendar::occurrences(*slot, &dates)).collect()
     };
     let local = local.into_iter().filter_map(|local| within_dates(playlist, local));
-    let mut periods: Vec<_> =
-        local.map(|local| calendar::real_time(zone, &local)).filter(|period| overlap(period, during)).collect();
-    periods.sort_unstable_by_key(|period| period.start);
+    let periods = local.map(|local| Period { real: calendar::real_time(zone, &local), local });
+    let mut periods: Vec<_> = periods.filter(|period| overlap(&period.real, during)).collect();
+    periods.sort_unstable_by_key(|period| period.real.start);
     periods
 }
 
@@ -54,26 +63,34 @@ pub fn is_due(playlist: &Playlist, zone: &TimeZone, time_ms: u64) -> bool {
 #[must_use]
 pub fn airings(playlist: &Playlist, zone: &TimeZone, during: &Range<u64>) -> Vec<u64> {
     let Some(rule) = playlist.insert.as_ref().filter(|rule| rule.is_timed()) else { return Vec::new() };
-    let periods = due_periods(playlist, zone, during);
+    let periods = periods(playlist, zone, during);
     let mut times = match rule {
         InsertRule::AtMinute(minute) => at_minutes(&[*minute], zone, during),
         InsertRule::AtMinutes(minutes) => at_minutes(minutes, zone, during),
         InsertRule::AtTimes(times) => daily_times(zone, times, during),
-        InsertRule::EveryMs(ms) => at_interval(&periods, (*ms).max(*InsertRule::INTERVAL_MS.start())),
+        InsertRule::EveryMs(ms) => at_interval(&periods, zone, (*ms).max(*InsertRule::INTERVAL_MS.start())),
         InsertRule::EverySongs(_) | InsertRule::InClocks => Vec::new(),
     };
-    times.retain(|time_ms| during.contains(time_ms) && periods.iter().any(|period| period.contains(time_ms)));
+    times.retain(|time_ms| during.contains(time_ms) && periods.iter().any(|period| period.real.contains(time_ms)));
     times.sort_unstable();
     times.dedup();
     times
 }
 
-/// Where periods overlap, only the one that started later counts.
-fn at_interval(periods: &[Range<u64>], interval_ms: u32) -> Vec<u64> {
+/// Where periods overlap, only the one that started later counts. An interval that divides the day keeps to the clock. One
+/// that divides the hour does so in real time too, and so also fills an hour that the clocks repeat.
+fn at_interval(periods: &[Period], zone: &TimeZone, interval_ms: u32) -> Vec<u64> {
+    let follows_clock = DAY_MS.is_multiple_of(interval_ms.into()) && !HOUR_MS.is_multiple_of(interval_ms.into());
     let mut times = Vec::new();
-    for period in periods {
-        let is_own = |ms: &u64| !periods.iter().any(|other| other.start > period.start && other.contains(ms));
-        times.extend(period.clone().step_by(interval_ms as usize).filter(is_own));
+    for Period { local, real } in periods {
+        let is_own = |ms: &u64| !periods.iter().any(|other| other.real.start > real.start && other.real.contains(ms));
+        if follows_clock {
+            let step = |time: &DateTime| Some(time.saturating_add(SignedDuration::from_millis(interval_ms.into())));
+            let on_clock = std::iter::successors(Some(local.start), step).take_while(|time| *time < local.end);
+            times.extend(on_clock.map(|time| calendar::real_time(zone, &(time..time)).start).filter(is_own));
+        } else {
+            times.extend(real.clone().step_by(interval_ms as usize).filter(is_own));
+        }
     }
     times
 }
@@ -115,6 +132,13 @@ mod tests {
         let daily = insert(InsertRule::AtTimes(vec!["02:30".parse().unwrap()]), "daily 00:00-24:00");
         assert_eq!(local(&daily, "2027-03-28"), ["03:00"]);
         assert_eq!(local(&daily, "2027-10-31"), ["02:30"]);
+    }
+
+    #[test]
+    fn interval_keeps_to_the_clock_when_the_clocks_change() {
+        let weather = insert(InsertRule::EveryMs(2 * 3_600_000), "daily 00:00-07:59");
+        assert_eq!(local(&weather, "2027-03-28"), ["00:00", "03:00", "04:00", "06:00"]);
+        assert_eq!(local(&weather, "2027-10-31"), ["00:00", "02:00", "04:00", "06:00"]);
     }
 
     #[test]

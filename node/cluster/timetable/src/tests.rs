@@ -1,3 +1,5 @@
+mod properties;
+
 use std::ops::Range;
 
 use autoradio_machine::{

@@ -5,6 +5,7 @@
 //! Its futures are boxed and its types are concrete, so that hyper's client is compiled only here.
 
 mod client;
+mod cookies;
 mod dial;
 mod error;
 mod exchange;
@@ -13,6 +14,7 @@ mod tests;
 pub mod tls;
 
 pub use client::{Client, Connected, USER_AGENT, is_same_server, request};
+pub use cookies::CookieJar;
 pub use dial::Connection;
 pub use error::{BoxError, Error};
 pub use exchange::{Body, HEAD_BYTES_MAX, exchange};

@@ -40,6 +40,8 @@ pub enum Notation {
 pub struct ClockTime {
     /// The minutes since midnight, up to 24:00. A time without `am` or `pm` is read on the 24-hour clock.
     pub minutes: u16,
+    /// The seconds after that minute.
+    pub seconds: u8,
     /// How the hour was written.
     pub notation: Notation,
     /// Whether the minutes were written.
@@ -47,7 +49,7 @@ pub struct ClockTime {
 }
 
 impl ClockTime {
-    /// Reads a time such as `20:00`, `20h`, `8.30pm` or `noon` from the start of `rest`, which must be in lower case.
+    /// Reads a time such as `20:00`, `20h`, `8.30pm`, `5:59:50p` or `noon` from the start of `rest`, which must be in lower case.
     ///
     /// # Errors
     /// No valid time is there.
@@ -57,7 +59,7 @@ impl ClockTime {
             (["noon", "12 noon"], HALF_DAY_MINUTES, Notation::TwelveHour),
         ] {
             if skip(rest, &words) {
-                return Ok(Self { minutes, notation, has_minutes: false });
+                return Ok(Self { minutes, seconds: 0, notation, has_minutes: false });
             }
         }
         *rest = rest.trim_start();
@@ -73,8 +75,15 @@ impl ClockTime {
             if has_minutes { minute.parse().ok().filter(|past| *past < 60 && minute.len() == 2) } else { Some(0) };
         let hours = hour.parse::<u16>().ok().filter(|hours| *hours <= 24);
         let (hours, past): (u16, u16) = hours.zip(past).ok_or(ClockError::Invalid)?;
-        let is_pm = skip(rest, &["pm", "p.m."]);
-        let has_meridiem = is_pm || skip(rest, &["am", "a.m."]);
+        let mut seconds = 0;
+        if let Some(after) = rest.strip_prefix(':').filter(|_| has_minutes) {
+            *rest = after;
+            let digits = take_while(rest, |c| c.is_ascii_digit());
+            let is_valid = |seconds: &u8| digits.len() == 2 && *seconds < if hours == 24 { 1 } else { 60 };
+            seconds = digits.parse().ok().filter(is_valid).ok_or(ClockError::Invalid)?;
+        }
+        let is_pm = skip(rest, &["pm", "p.m."]) || skip_letter(rest, 'p');
+        let has_meridiem = is_pm || skip(rest, &["am", "a.m."]) || skip_letter(rest, 'a');
         let (hours, notation) = match hours {
             1..=12 if has_meridiem => (hours % 12 + 12 * u16::from(is_pm), Notation::TwelveHour),
             _ if has_meridiem || hours * 60 + past > DAY_MINUTES => return Err(ClockError::Invalid),
@@ -83,6 +92,13 @@ impl ClockTime {
             10.. if has_minutes => (hours, Notation::FourDigits),
             _ => (hours, Notation::Short),
         };
-        Ok(Self { minutes: hours * 60 + past, notation, has_minutes })
+        Ok(Self { minutes: hours * 60 + past, seconds, notation, has_minutes })
     }
+}
+
+/// Removes a letter that does not begin a word.
+fn skip_letter(rest: &mut &str, letter: char) -> bool {
+    let after = rest.trim_start().strip_prefix(letter).filter(|after| !after.starts_with(char::is_alphabetic));
+    *rest = after.unwrap_or(rest);
+    after.is_some()
 }

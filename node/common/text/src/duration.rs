@@ -83,6 +83,7 @@ impl Period {
         let mut rest = text.trim();
         let is_iso = skip(&mut rest, &["P", "p"]);
         let (mut period, mut is_iso_date) = (Self::default(), is_iso);
+        let mut smaller_unit = "";
         loop {
             is_iso_date = is_iso_date && !skip(&mut rest, &["T", "t"]);
             let number = Number::read(&mut rest)?.ok_or(DurationError::Invalid)?;
@@ -97,8 +98,16 @@ impl Period {
                 return Err(Ambiguous(text.replace('M', "min"), text.replace('M', "mo")).into());
             }
             let name = if is_iso_date && name.eq_ignore_ascii_case("m") { "mo".into() } else { name.to_lowercase() };
+            // `1h30` ends with minutes.
+            let name = if name.is_empty() && rest.is_empty() && number.times(1) < 60 { smaller_unit } else { &name };
             let unit = UNITS.iter().find(|(names, _)| names.split(' ').any(|known| known == name));
-            period.add(number, unit.ok_or(DurationError::Invalid)?.1);
+            let (names, unit) = unit.ok_or(DurationError::Invalid)?;
+            period.add(number, *unit);
+            smaller_unit = match names.split(' ').next() {
+                Some("h") => "m",
+                Some("m") => "s",
+                _ => "",
+            };
             if rest.is_empty() {
                 return Ok(period);
             }
@@ -254,7 +263,7 @@ mod tests {
             ("500ms|.5s|0,5 s|0,500s|500000us", "500ms"),
             ("1.5s|1.5 s|1,5|1 500 ms|1s500ms", "1500ms"),
             ("90| 90 |90.s|1.5m|1M30S|90 Seconds", "90s"),
-            ("1h30m|1H 30M|30m1h|1 hour, 30 mins|1 hour and 30 minutes|1.5h|PT90M|1:30:00", "90m"),
+            ("1h30m|1h30|1H 30M|30m1h|1 hour, 30 mins|1 hour and 30 minutes|1.5h|PT90M|1:30:00", "90m"),
             ("30 days|30D|1mo|1 month|P1M|p29dt24h", "30d"),
             ("2 weeks|2w|P2W", "14d"),
             ("1y|12 months", "365d"),
@@ -269,7 +278,8 @@ mod tests {
 
     #[test]
     fn invalid_and_ambiguous_texts_are_rejected() {
-        for text in ["", "s", ".", "P", "1.2.3s", "-1s", "1h30", "1 30s", "1h,", "1e3s", "2h ago", "5 parsecs"] {
+        for text in ["", "s", ".", "P", "1.2.3s", "-1s", "1h60", "1d12", "1 30s", "1h,", "1e3s", "2h ago", "5 parsecs"]
+        {
             assert_eq!(parse(text), Err(DurationError::Invalid), "{text}");
         }
         for (text, one, other) in [("6M", "6min", "6mo"), ("1,500s", "1.500s", "1500s"), ("1:30", "1h 30m", "1m 30s")] {

@@ -57,12 +57,13 @@ impl TextFile {
         Self::decode_as(bytes, UTF_8)
     }
 
-    /// Decodes a file whose first line declares the encoding `label`, as in XML. The declaration is ignored if the file
-    /// has a byte order mark or is valid UTF-8, because editors convert files without updating their declarations.
+    /// Decodes XML in the encoding that it declares, or else in `default_label`. Both are ignored if the file has a byte order
+    /// mark or is valid UTF-8, because editors convert files without updating their declarations.
     ///
     /// # Errors
-    /// The declared encoding is needed, but `label` names no known encoding.
-    pub fn decode_declared(bytes: &[u8], label: &str) -> Result<Self, LineError> {
+    /// The encoding is needed, but is unknown.
+    pub fn decode_xml(bytes: &[u8], default_label: &str) -> Result<Self, LineError> {
+        let label = declared_encoding(bytes).unwrap_or(default_label);
         let unicode = Self::decode(bytes);
         if !unicode.is_damaged {
             return Ok(unicode);
@@ -175,6 +176,13 @@ pub fn trim(text: &str) -> &str {
     text.trim_matches(is_blank)
 }
 
+/// The encoding that an XML declaration names.
+fn declared_encoding(bytes: &[u8]) -> Option<&str> {
+    let declaration = bytes.trim_ascii_start().strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
+    let rest = std::str::from_utf8(declaration).ok()?.split_once("encoding")?.1;
+    rest.split(['"', '\'']).nth(1).filter(|label| !label.is_empty())
+}
+
 /// Unifies line endings. Removes byte order marks from the start of every line, because `cat` leaves them there.
 fn normalize(text: &str) -> String {
     let mut normal = String::with_capacity(text.len());
@@ -238,7 +246,7 @@ mod tests {
 
     #[test]
     fn declared_encoding_applies_only_to_files_that_are_not_unicode() {
-        let declared = |bytes: &[u8], label| TextFile::decode_declared(bytes, label)?.into_checked();
+        let declared = |bytes: &[u8], label| TextFile::decode_xml(bytes, label)?.into_checked();
         assert_eq!(declared(b"\xc2\xee\xeb\xed\xe0", "windows-1251").unwrap(), "Волна");
         assert_eq!(declared("Волна".as_bytes(), "windows-1251").unwrap(), "Волна");
         assert_eq!(declared(b"plain", "runes").unwrap(), "plain");

@@ -5,12 +5,14 @@ mod rows;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::Read,
+    sync::LazyLock,
 };
 
 use crate::{
     Broadcaster, Episode, Error, Location, Media, Mount, Playlist, Podcast, Remote, Schedule, Station, User, Webhook,
     relative_path,
     row::Row,
+    schema::{LAST_BEFORE_0_24, Schema},
     sql::{self, Tables},
 };
 
@@ -20,6 +22,12 @@ const WANTED_TABLES: &str = "app_migrations settings station storage_location st
     podcast podcast_category podcast_episode podcast_media users user_has_role role_permissions";
 /// The most names in [`Database::skipped_tables`]. AzuraCast has about 40 tables.
 const TABLES_MAX: usize = 1_000;
+/// The most entries of [`Database::unknown_values`].
+const UNKNOWN_MAX: usize = 10;
+/// The most memory for the parsed rows. A library of 200,000 tracks with lyrics takes about half as much.
+const PARSED_BYTES_MAX: usize = 1 << 30;
+/// JSON and lists take up to this many times the size of their text.
+const JSON_GROWTH: usize = 100;
 
 /// The parts of AzuraCast's database that an import needs.
 #[derive(Debug, Default)]
@@ -44,6 +52,8 @@ pub struct Database {
     pub users: Vec<User>,
     /// The tables that have rows, and were not parsed.
     pub skipped_tables: BTreeSet<String>,
+    /// If the release is newer than [`Schema::newest`], some of its additions that may decide access or what plays.
+    pub unknown_values: BTreeSet<String>,
 }
 
 /// Rows by the id of their parent. A dump has its tables in alphabetical order, so they are joined at the end.
@@ -52,6 +62,8 @@ type Children<T, Id = u32> = BTreeMap<Id, Vec<T>>;
 #[derive(Default)]
 struct Collector {
     database: Database,
+    parsed_bytes: usize,
+    has_webhooks_off: bool,
     mounts: Children<Mount>,
     hls_streams: Children<String>,
     remotes: Children<Remote>,
@@ -88,6 +100,17 @@ fn by_position<T>(mut items: Vec<(i64, T)>) -> Vec<T> {
     items.into_iter().map(|(_, item)| item).collect()
 }
 
+/// An upper estimate of the memory that a row keeps, including the spare room of its collection.
+fn parsed_bytes(table: &str, row: &Row<'_>) -> usize {
+    let text_bytes: usize = row.values.iter().flatten().map(String::len).sum();
+    match table {
+        "station_playlist_media" | "station_media_custom_field" => 256 + text_bytes,
+        "station_media" => 1_024 + text_bytes,
+        "station" | "station_playlists" | "station_schedules" | "station_webhooks" => 2_048 + JSON_GROWTH * text_bytes,
+        _ => 2_048 + text_bytes,
+    }
+}
+
 impl Tables for Collector {
     fn begin(&mut self, table: &str) -> bool {
         let is_wanted = WANTED_TABLES.split_whitespace().any(|wanted| wanted == table);
@@ -98,6 +121,10 @@ impl Tables for Collector {
     }
 
     fn row(&mut self, table: &str, row: &Row<'_>) -> Result<(), Error> {
+        self.reserve(parsed_bytes(table, row), JSON_GROWTH * row.get("extra_metadata").map_or(0, str::len))?;
+        if self.database.is_newer() && self.database.unknown_values.len() < UNKNOWN_MAX {
+            self.database.unknown_values.extend(Schema::newest().unknown_values(table, row));
+        }
         let (id, station, playlist) = (row.number("id"), row.number("station_id"), row.number("playlist_id"));
         let database = &mut self.database;
         match table {
@@ -108,6 +135,7 @@ impl Tables for Collector {
             "settings" => {
                 database.installation = row.text("app_unique_identifier");
                 database.base_url = row.text("base_url");
+                self.has_webhooks_off = !row.flag_or_true("enable_all_webhooks");
             }
             "station" => database.stations.push(rows::station(row)?),
             "storage_location" => drop(database.locations.insert(id, rows::location(row)?)),
@@ -161,12 +189,22 @@ impl Tables for Collector {
 }
 
 impl Collector {
+    /// Counts memory that stays in use, and checks that `briefly` more is left.
+    fn reserve(&mut self, bytes: usize, briefly: usize) -> Result<(), Error> {
+        self.parsed_bytes += bytes;
+        if self.parsed_bytes + briefly > PARSED_BYTES_MAX {
+            return Err(Error::TooLarge("its stations, tracks and playlists need over 1 GiB of memory".into()));
+        }
+        Ok(())
+    }
+
     fn join_station(&mut self, station: &mut Station) {
         station.mounts = take(&mut self.mounts, &station.id);
         station.mounts.sort_by_key(|mount| !mount.is_default);
         station.hls_streams = take(&mut self.hls_streams, &station.id);
         station.remotes = take(&mut self.remotes, &station.id);
         station.webhooks = take(&mut self.webhooks, &station.id);
+        station.webhooks.iter_mut().for_each(|webhook| webhook.is_enabled &= !self.has_webhooks_off);
         station.sftp_users = take(&mut self.sftp_users, &station.id);
         station.playlists = take(&mut self.playlists, &station.id);
         for playlist in &mut station.playlists {
@@ -181,8 +219,11 @@ impl Collector {
         }
     }
 
-    fn join(mut self) -> Database {
+    fn join(mut self) -> Result<Database, Error> {
         let mut database = std::mem::take(&mut self.database);
+        for schedule in self.playlist_schedules.values_mut().chain(self.broadcaster_schedules.values_mut()).flatten() {
+            schedule.has_evening_dates |= database.version.as_str() > LAST_BEFORE_0_24;
+        }
         database.stations.sort_by_key(|station| station.id);
         for station in &mut database.stations {
             self.join_station(station);
@@ -198,18 +239,27 @@ impl Collector {
             }
             podcast.episodes.sort_by_key(|episode| episode.publish_s);
         }
-        for (id, mut user) in self.users {
+        let role_permissions = std::mem::take(&mut self.role_permissions);
+        for (id, mut user) in std::mem::take(&mut self.users) {
             let roles = take(&mut self.user_roles, &id);
-            for (station, action) in roles.iter().filter_map(|role| self.role_permissions.get(role)).flatten() {
+            for (station, action) in roles.iter().filter_map(|role| role_permissions.get(role)).flatten() {
+                self.reserve(256 + action.len(), 0)?;
                 add(&mut user.permissions, *station, action.clone());
             }
             database.users.push(user);
         }
-        database
+        Ok(database)
     }
 }
 
 impl Database {
+    /// Whether it is from a release after [`Schema::newest`]. A dump has the migrations before the other tables.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        static NEWEST: LazyLock<Schema> = LazyLock::new(Schema::newest);
+        self.version.as_str() > NEWEST.version
+    }
+
     /// Parses a dump.
     ///
     /// # Errors
@@ -217,7 +267,7 @@ impl Database {
     pub fn read(dump: impl Read) -> Result<Self, Error> {
         let mut collector = Collector::default();
         sql::read(dump, &mut collector)?;
-        let database = collector.join();
+        let database = collector.join()?;
         if database.stations.is_empty() {
             return Err(Error::NotABackup("its database has no station"));
         }

@@ -1,4 +1,4 @@
-//! Writes invented backups for tests. Each table has only the columns that its rows name.
+//! Writes invented backups for tests. Each table has the columns of a release, or else those that its rows name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};
 use zip::{ZipWriter, write::SimpleFileOptions};
 
-use crate::backup::DUMP;
+use crate::{Schema, backup::DUMP};
 
 /// The id of the first station's media location is this plus 1, and so on.
 pub const MEDIA_LOCATIONS: u32 = 100;
@@ -26,6 +26,8 @@ pub struct Generator {
     pub tables: BTreeMap<String, Vec<Value>>,
     /// The members other than the dump.
     pub files: BTreeMap<String, Vec<u8>>,
+    /// The release whose columns the dump has. Values for other columns are left out.
+    pub schema: Option<Schema>,
 }
 
 fn merged(mut row: Value, more: &Value) -> Value {
@@ -47,6 +49,12 @@ fn literal(value: &Value) -> String {
 }
 
 impl Generator {
+    /// Makes this a backup of a release.
+    pub fn release(&mut self, schema: Schema) -> &mut Self {
+        self.schema = Some(schema);
+        self.row("app_migrations", json!({"version": format!("App\\Entity\\Migration\\{}", schema.version)}))
+    }
+
     /// Adds a row.
     pub fn row(&mut self, table: &str, row: Value) -> &mut Self {
         self.tables.entry(table.into()).or_default().push(row);
@@ -117,9 +125,16 @@ impl Generator {
     pub fn dump(&self) -> String {
         let mut dump = String::from("-- An invented database\n");
         for (table, rows) in self.tables.iter().filter(|(_, rows)| !rows.is_empty()) {
-            let columns = BTreeSet::from_iter(rows.iter().filter_map(Value::as_object).flat_map(|row| row.keys()));
+            let named = rows.iter().filter_map(Value::as_object).flat_map(|row| row.keys()).map(String::as_str);
+            let columns = match self.schema.filter(|_| table != "app_migrations") {
+                Some(schema) => schema.columns(table).collect(),
+                None => Vec::from_iter(BTreeSet::from_iter(named)),
+            };
+            if columns.is_empty() {
+                continue;
+            }
             let declared = Vec::from_iter(columns.iter().map(|column| format!("  `{column}` text")));
-            let line = |row: &Value| Vec::from_iter(columns.iter().map(|column| literal(&row[column]))).join(",");
+            let line = |row: &Value| Vec::from_iter(columns.iter().map(|column| literal(&row[*column]))).join(",");
             let lines = Vec::from_iter(rows.iter().map(line));
             dump += &format!("CREATE TABLE `{table}` (\n{}\n);\n", declared.join(",\n"));
             dump += &format!("INSERT INTO `{table}` VALUES\n({});\n", lines.join("),\n("));

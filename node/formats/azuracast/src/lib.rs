@@ -11,6 +11,7 @@ pub mod generate;
 mod media_folders;
 mod model;
 mod row;
+mod schema;
 mod sql;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,7 @@ pub use self::{
         Broadcaster, Cues, Episode, Location, Media, Mount, Playlist, Podcast, Remote, Schedule, Station, User, Webhook,
     },
     row::Config,
+    schema::Schema,
 };
 
 /// The reason why a backup cannot be read.

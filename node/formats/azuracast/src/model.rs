@@ -17,6 +17,8 @@ pub struct Station {
     pub enable_public_page: bool,
     pub enable_streamers: bool,
     pub enable_requests: bool,
+    /// Whether requests play only through a playlist whose source is `requests`.
+    pub needs_request_playlist: bool,
     pub enable_hls: bool,
     pub enable_on_demand: bool,
     pub fallback_path: String,
@@ -112,7 +114,7 @@ pub struct Playlist {
     pub name: String,
     /// `default`, `once_per_x_songs`, `once_per_x_minutes`, `once_per_hour` or `custom`.
     pub kind: String,
-    /// `songs`, `remote_url` or `playlists`.
+    /// `songs`, `remote_url`, `playlists` or `requests`.
     pub source: String,
     /// `sequential`, `shuffle` or `random`.
     pub order: String,
@@ -147,7 +149,13 @@ pub struct Schedule {
     pub days: Vec<u8>,
     pub start_date: String,
     pub end_date: String,
+    /// Up to 0.23, the last night ends on `end_date`. Since 0.24, it begins on it.
+    pub has_evening_dates: bool,
     pub loop_once: bool,
+    pub prevent_requests: bool,
+    pub restarts: bool,
+    /// For a member of a group: whether the time only restricts its turns there.
+    pub is_only_for_groups: bool,
 }
 
 /// A DJ, whom AzuraCast calls a streamer.

@@ -12,8 +12,8 @@ use crate::{Error, row::Row};
 
 /// The longest value. It is the size of MariaDB's largest packet by default.
 const VALUE_BYTES_MAX: usize = 16 << 20;
-/// The most text in the wanted tables. A library of 200,000 tracks with lyrics has about half as much.
-const WANTED_BYTES_MAX: usize = 1 << 30;
+/// The most text in one row.
+const ROW_BYTES_MAX: usize = 4 * VALUE_BYTES_MAX;
 /// Of a line outside the rows, only this much is examined.
 const LINE_BYTES_MAX: usize = 1_024;
 /// MariaDB's limit.
@@ -29,7 +29,7 @@ pub(crate) trait Tables {
 }
 
 pub(crate) fn read(dump: impl Read, tables: &mut impl Tables) -> Result<(), Error> {
-    let mut parser = Parser { input: BufReader::with_capacity(BUFFER_BYTES, dump), line: 1, wanted_bytes: 0 };
+    let mut parser = Parser { input: BufReader::with_capacity(BUFFER_BYTES, dump), line: 1, row_bytes: 0 };
     let (mut created, mut is_complete) = (None, false);
     while parser.peek()?.is_some() {
         let head = parser.text_until(b"(\n")?;
@@ -67,7 +67,7 @@ pub(crate) type Columns = BTreeMap<String, usize>;
 struct Parser<R> {
     input: BufReader<R>,
     line: u64,
-    wanted_bytes: usize,
+    row_bytes: usize,
 }
 
 impl<R: Read> Parser<R> {
@@ -166,6 +166,7 @@ impl<R: Read> Parser<R> {
                 return Err(self.error("expected a row"));
             }
             values.clear();
+            self.row_bytes = 0;
             let mut separator = b',';
             while separator == b',' && values.len() < columns.len() {
                 values.push(self.value()?);
@@ -191,9 +192,9 @@ impl<R: Read> Parser<R> {
             Some(b'\'') => Some(self.string()?),
             _ => Some(bare.trim().to_owned()).filter(|text| text != "NULL"),
         };
-        self.wanted_bytes += value.as_ref().map_or(0, String::len) + size_of::<String>();
-        if self.wanted_bytes > WANTED_BYTES_MAX {
-            return Err(Error::TooLarge("its stations, tracks and playlists exceed 1 GiB in the database".into()));
+        self.row_bytes += value.as_ref().map_or(0, String::len);
+        if self.row_bytes > ROW_BYTES_MAX {
+            return Err(Error::TooLarge(format!("a row in line {} of db.sql exceeds 64 MiB", self.line)));
         }
         Ok(value)
     }

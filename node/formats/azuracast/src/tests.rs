@@ -193,3 +193,36 @@ fn schedules_have_ordered_days_and_minutes() {
     assert_eq!(found, [(1_350, 120, 2), (5, 0, 7)]);
     assert_eq!((&playlist.schedules[0].days[..], &playlist.media[..]), (&[4, 7][..], &[2, 1][..]));
 }
+
+fn read(backup: &Generator) -> Result<Database, Error> {
+    Database::read(backup.dump().as_bytes())
+}
+
+#[test]
+fn unknown_values_are_named_only_in_a_newer_release() {
+    let mut backup = Generator::default();
+    backup.station(1, "one", &json!({})).playlist(1, 1, "p", &[], &json!({"type": "smart", "unused": 0}));
+    backup.row("station_streamers", json!({"station_id": 1, "is_locked": 1}));
+    assert!(read(&backup).unwrap().unknown_values.is_empty());
+    backup.row("app_migrations", json!({"version": "Version20990101000000"}));
+    let expected = [r#"station_playlists.type = "smart""#, "the column station_streamers.is_locked"];
+    assert_eq!(Vec::from_iter(read(&backup).unwrap().unknown_values), expected);
+}
+
+#[test]
+fn text_that_would_grow_too_much_is_refused_before_it_is_parsed() {
+    let json = format!("[{}0]", r#"{"a":0},"#.repeat(1_400_000));
+    let mut backup = Generator::default();
+    backup.station(1, "one", &json!({"backend_config": json}));
+    assert!(matches!(read(&backup), Err(Error::TooLarge(_))));
+}
+
+#[test]
+fn cue_points_that_azuracast_ignores_are_left_out() {
+    for (cues, expected) in [((8, 2), (None, None)), ((2, -3), (Some(2.0), Some(7.0))), ((20, 30), (None, None))] {
+        let columns = json!({"length": 10, "extra_metadata": {"cue_in": cues.0, "cue_out": cues.1}});
+        let database =
+            read(Generator::default().station(1, "one", &json!({})).track(1, 1, "a", b"", &columns)).unwrap();
+        assert_eq!((database.media[&1].cues.cue_in_s, database.media[&1].cues.cue_out_s), expected);
+    }
+}

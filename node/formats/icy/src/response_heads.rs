@@ -186,7 +186,10 @@ pub fn options(date: &str) -> Response {
     out.add_headers(&[
         ("Allow", ALLOW),
         ("Access-Control-Allow-Methods", "GET, HEAD, OPTIONS"),
-        ("Access-Control-Allow-Headers", "Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range"),
+        (
+            "Access-Control-Allow-Headers",
+            "Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range, Authorization, X-API-Key",
+        ),
         ("Access-Control-Max-Age", "600"),
     ]);
     finish(out, PLAIN_TEXT, "", true)

@@ -1,14 +1,16 @@
-//! Makes the HTTP requests of one check: redirects, the login, conditional requests, and the limits of a body.
+//! Makes the HTTP requests of one check: redirects, cookies, the login, conditional requests, and the limits of a body.
 
 use std::{
+    io::Write,
     net::IpAddr,
     sync::{Arc, LazyLock},
     time::Duration,
 };
 
-use autoradio_http_client::{self as http_client, Body, BoxError, is_same_server};
+use autoradio_http_client::{self as http_client, Body, BoxError, CookieJar, is_same_server};
 use autoradio_icy::response::authorization;
 use bytes::Bytes;
+use flate2::write::MultiGzDecoder;
 use http_body_util::BodyExt;
 use hyper::{HeaderMap, Method, StatusCode, body::Body as _, header};
 use tokio::{
@@ -29,6 +31,8 @@ const REDIRECTS_MAX: usize = 15;
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest time for one body. It is enough for the largest file at 8 Mbit/s.
 const BODY_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+/// Compressed bytes are expanded in parts of this size, because they can grow a thousandfold.
+const COMPRESSED_BYTES_MAX: usize = 4_096;
 /// Limits the concurrent DNS lookups of all downloads together.
 static DNS_LOOKUPS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(16)));
 
@@ -49,14 +53,14 @@ impl Client {
     }
 
     /// Requests `url`, and follows redirects. The login of `configured` goes only to that URL's server. Returns `None`
-    /// if the resource still matches `validators`.
+    /// if a URL on the way still matches its validators.
     pub(crate) async fn get(
         &self,
         url: &Url,
         configured: &Url,
-        validators: &Validators,
+        validators_of: impl Fn(&Url) -> Validators,
     ) -> Result<Option<Response>, DownloadError> {
-        let mut url = url.clone();
+        let (mut url, jar) = (url.clone(), CookieJar::default());
         for _ in 0..=REDIRECTS_MAX {
             let mut request = http_client::request(Method::GET, &url)?
                 .header(header::ACCEPT, "*/*")
@@ -66,7 +70,9 @@ impl Client {
                 .header(header::CONNECTION, "close");
             let inherited = || authorization(configured).filter(|_| is_same_server(configured, &url));
             let login = authorization(&url).or_else(inherited).unwrap_or_default();
+            let (validators, cookies) = (validators_of(&url), jar.header_for(&url).unwrap_or_default());
             for (name, value) in [
+                (header::COOKIE, &cookies),
                 (header::AUTHORIZATION, &login),
                 (header::IF_NONE_MATCH, &validators.etag),
                 (header::IF_MODIFIED_SINCE, &validators.last_modified),
@@ -77,13 +83,14 @@ impl Client {
             }
             let request = request.body(Bytes::new()).map_err(|error| DownloadError::Url(error.to_string()))?;
             let (head, body) = before_stall(self.0.send(request)).await??.into_parts();
+            jar.store(&url, head.headers.get_all(header::SET_COOKIE).iter().filter_map(|value| value.to_str().ok()));
             let location = head.headers.get(header::LOCATION).filter(|_| head.status.is_redirection());
             match (head.status, location) {
                 (StatusCode::OK | StatusCode::NON_AUTHORITATIVE_INFORMATION, _) => {
                     let (headers, started) = (head.headers, Instant::now());
-                    return Ok(Some(Response { url, headers, body, started, received_bytes: 0 }));
+                    return Ok(Some(Response { url, headers, body, started, received_bytes: 0, gzip: None }));
                 }
-                (StatusCode::NOT_MODIFIED, _) if *validators != Validators::default() => return Ok(None),
+                (StatusCode::NOT_MODIFIED, _) if validators != Validators::default() => return Ok(None),
                 (_, Some(to)) => {
                     let next = url.join(&String::from_utf8_lossy(to.as_bytes()));
                     url = next.map_err(|error| DownloadError::Url(error.to_string()))?;
@@ -121,6 +128,8 @@ pub(crate) struct Response {
     body: Body,
     started: Instant,
     received_bytes: u64,
+    /// The decoder of a compressed body, and the bytes that wait for it.
+    gzip: Option<(MultiGzDecoder<Vec<u8>>, Bytes)>,
 }
 
 impl Response {
@@ -135,6 +144,11 @@ impl Response {
             && !self.headers.contains_key(header::CONTENT_LENGTH)
     }
 
+    /// Reads the body as gzip from now on. `start` is what has been read of it.
+    pub(crate) fn decompress(&mut self, start: Vec<u8>) {
+        self.gzip = Some((MultiGzDecoder::new(Vec::new()), start.into()));
+    }
+
     /// Appends the next bytes of the body to `buffer`. Returns false at the body's end.
     pub(crate) async fn read(&mut self, buffer: &mut Vec<u8>, limit: SizeLimit) -> Result<bool, DownloadError> {
         // The hint is the rest of the declared length.
@@ -142,10 +156,28 @@ impl Response {
         if self.started.elapsed() > BODY_TIMEOUT {
             return Err(DownloadError::TimedOut(BODY_TIMEOUT.as_secs() / 60));
         }
-        let Some(frame) = before_stall(self.body.frame()).await? else { return Ok(false) };
-        let data = frame.map_err(DownloadError::Truncated)?.into_data().unwrap_or_default();
-        self.received_bytes += data.len() as u64;
-        buffer.extend_from_slice(&data);
-        Ok(true)
+        let data = match self.gzip.as_mut().map(|(_, waiting)| std::mem::take(waiting)).filter(|it| !it.is_empty()) {
+            Some(waiting) => Some(waiting),
+            None => {
+                let frame = before_stall(self.body.frame()).await?.transpose().map_err(DownloadError::Truncated)?;
+                frame.map(|frame| frame.into_data().unwrap_or_default())
+            }
+        };
+        let (has_more, length) = (data.is_some(), buffer.len());
+        match (&mut self.gzip, data) {
+            (None, data) => buffer.extend_from_slice(&data.unwrap_or_default()),
+            (Some((decoder, waiting)), Some(mut data)) => {
+                *waiting = data.split_off(data.len().min(COMPRESSED_BYTES_MAX));
+                decoder.write_all(&data).map_err(DownloadError::Truncated)?;
+                buffer.append(decoder.get_mut());
+                tokio::task::coop::consume_budget().await;
+            }
+            (Some((decoder, _)), None) => {
+                decoder.try_finish().map_err(DownloadError::Truncated)?;
+                buffer.append(decoder.get_mut());
+            }
+        }
+        self.received_bytes += (buffer.len() - length) as u64;
+        Ok(has_more)
     }
 }

@@ -51,6 +51,9 @@ pub enum DownloadError {
     /// The feed has nothing to fetch.
     #[error("the feed has no episode with audio; check that it is the podcast's feed, and not that of its blog")]
     NoEpisode,
+    /// A date is needed to find the newest episode, or to know its age.
+    #[error("cannot read the feed's date {0:?}, so a new episode looks like an old one; tell the publisher")]
+    Date(String),
     /// The feed works, but its newest episode does not.
     #[error("cannot fetch the feed's newest episode: {0}")]
     Episode(Box<Self>),

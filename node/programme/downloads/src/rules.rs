@@ -2,6 +2,7 @@
 
 pub(crate) mod air_times;
 pub(crate) mod damage;
+pub(crate) mod date;
 #[cfg(test)]
 pub(crate) mod example;
 pub(crate) mod feed;

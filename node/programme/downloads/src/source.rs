@@ -3,18 +3,14 @@
 #[cfg(test)]
 mod tests;
 
-use std::{
-    io::{self, Read},
-    time::UNIX_EPOCH,
-};
+use std::{io, time::UNIX_EPOCH};
 
 use autoradio_machine::library::DownloadState;
 use data_encoding::HEXLOWER;
-use flate2::read::MultiGzDecoder;
 use hyper::header;
 use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
-use url::Url;
+use url::{Position, Url};
 
 use crate::{
     DownloadError,
@@ -32,6 +28,7 @@ const START_BYTES: usize = 1_024;
 const VALIDATOR_BYTES_MAX: usize = 256;
 /// `Last-Modified` counts whole seconds, so it would not show another change of a file that is this new.
 const RECENT_MS: u64 = 2_000;
+const HASH_CHARS: usize = 32;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// What the next check needs to recognize this version. The fields are those of [`DownloadState`].
@@ -40,12 +37,30 @@ pub(crate) struct Version {
     url_hash: String,
     validators: Validators,
     episode_hash: String,
+    /// Whether the file is wanted even if it is this version.
+    is_wanted: bool,
 }
 
 impl Version {
-    pub(crate) fn of(state: &DownloadState) -> Self {
+    pub(crate) fn of(state: &DownloadState, is_wanted: bool) -> Self {
         let validators = Validators { etag: state.etag.clone(), last_modified: state.last_modified.clone() };
-        Self { url_hash: state.url_hash.clone(), validators, episode_hash: state.episode_hash.clone() }
+        Self { url_hash: state.url_hash.clone(), validators, episode_hash: state.episode_hash.clone(), is_wanted }
+    }
+
+    fn of_response(response: &Response, now_ms: u64) -> Self {
+        Self { url_hash: url_hash(&response.url), validators: validators(response, now_ms), ..Self::default() }
+    }
+
+    /// Validators describe one URL, so they do not follow a redirect to another (RFC 9110, section 15.4).
+    fn validators_of(&self, url: &Url) -> Validators {
+        if self.url_hash == url_hash(url) && !self.is_wanted { self.validators.clone() } else { Validators::default() }
+    }
+
+    /// Whether `new` is this file with another query. A link to an object store has a new signature each time.
+    fn is_same_file(&self, new: &Self) -> bool {
+        let has_both = !self.validators.etag.is_empty() && !self.validators.last_modified.is_empty();
+        let is_same_path = self.url_hash.get(..HASH_CHARS) == new.url_hash.get(..HASH_CHARS);
+        has_both && is_same_path && self.validators == new.validators && !self.is_wanted
     }
 
     pub(crate) fn store_in(&self, state: &mut DownloadState) {
@@ -73,7 +88,12 @@ pub(crate) struct Found {
 }
 
 fn short_hash(text: &str) -> String {
-    HEXLOWER.encode(&Sha256::digest(text.as_bytes())[..16])
+    HEXLOWER.encode(&Sha256::digest(text.as_bytes())[..HASH_CHARS / 2])
+}
+
+/// The hash of the URL without its query, and then that of the whole URL.
+fn url_hash(url: &Url) -> String {
+    short_hash(&url[..Position::AfterPath]) + &short_hash(url.as_str())
 }
 
 fn modified_ms(response: &Response) -> Option<u64> {
@@ -96,26 +116,31 @@ async fn read_start(response: &mut Response) -> Result<Vec<u8>, DownloadError> {
     }
     let mut start = Vec::new();
     while start.len() < START_BYTES && response.read(&mut start, FILE_LIMIT).await? {}
+    // Object stores send a compressed file as it is, whatever the request accepts.
+    if start.starts_with(&GZIP_MAGIC) {
+        response.decompress(std::mem::take(&mut start));
+        while start.len() < START_BYTES && response.read(&mut start, FILE_LIMIT).await? {}
+    }
     Ok(start)
 }
 
 /// Requests `url`, unless it still has the `known` version.
 pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u64) -> Result<Found, DownloadError> {
-    let (url_hash, none) = (short_hash(url), Validators::default());
     let url = Url::parse(url).map_err(|error| DownloadError::Url(error.to_string()))?;
-    let conditions = if known.url_hash == url_hash { &known.validators } else { &none };
-    let Some(mut response) = client.get(&url, &url, conditions).await? else {
+    let Some(mut response) = client.get(&url, &url, |url| known.validators_of(url)).await? else {
         return Ok(Found { version: known.clone(), file: None });
     };
-    let mut version = Version { url_hash, validators: validators(&response, now_ms), episode_hash: String::new() };
+    let mut version = Version::of_response(&response, now_ms);
     let mut start = read_start(&mut response).await?;
-    // Object stores send a compressed feed as it is, whatever the request accepts.
-    if !feed::is_document(&start) && !start.starts_with(&GZIP_MAGIC) {
+    if !feed::is_document(&start) {
         let published_ms = modified_ms(&response).map_or(now_ms, |ms| ms.min(now_ms));
-        return Ok(Found { version, file: Some(ArrivingFile { response, start, published_ms }) });
+        let file = (!known.is_same_file(&version)).then_some(ArrivingFile { response, start, published_ms });
+        return Ok(Found { version, file });
     }
     while response.read(&mut start, FEED_LIMIT).await? {}
-    let parsed = spawn_blocking(move || feed::newest(&decompressed(start)?, now_ms));
+    let charset = response.header(header::CONTENT_TYPE).split_once("charset=").map_or("UTF-8", |(_, label)| label);
+    let charset = charset.trim_matches(['"', ';', ' ']).to_owned();
+    let parsed = spawn_blocking(move || feed::newest(&start, &charset, now_ms));
     let Newest { episode, has_future_episode } = parsed.await.map_err(io::Error::other)??;
     if has_future_episode {
         // That episode becomes the newest although the feed stays the same.
@@ -123,36 +148,30 @@ pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u6
     }
     version.episode_hash = short_hash(&episode.identity());
     let is_known = version.episode_hash == known.episode_hash;
-    if is_known && episode.published_ms.is_some() {
+    if is_known && episode.date.is_some() && !known.is_wanted {
         return Ok(Found { version, file: None });
     }
     let open = async {
-        let file_url = response.url.join(&episode.url).map_err(|error| DownloadError::Url(error.to_string()))?;
-        let file_hash = short_hash(file_url.as_str());
-        let conditions = if is_known && known.url_hash == file_hash { &known.validators } else { &none };
-        let response = client.get(&file_url, &url, conditions).await?;
-        if episode.published_ms.is_none() {
+        let file_url = episode.file_url(&response.url).map_err(|error| DownloadError::Url(error.to_string()))?;
+        let validators_of = |url: &Url| if is_known { known.validators_of(url) } else { Validators::default() };
+        let response = client.get(&file_url, &url, validators_of).await?;
+        if episode.date.is_none() {
             // A bulletin's feed can stay the same for good, so only the file shows a change.
-            version.validators = response.as_ref().map_or_else(|| conditions.clone(), |it| validators(it, now_ms));
-            version.url_hash = file_hash;
+            let of_file = response.as_ref().map_or_else(|| known.clone(), |it| Version::of_response(it, now_ms));
+            version.url_hash = of_file.url_hash;
+            version.validators = of_file.validators;
         }
-        let Some(mut response) = response else { return Ok(None) };
+        let Some(mut response) = response.filter(|_| !(is_known && known.is_same_file(&version))) else {
+            return Ok(None);
+        };
         let start = read_start(&mut response).await?;
         if feed::is_document(&start) {
             return Err(DownloadError::NotAudio);
         }
-        let published_ms = episode.published_ms.or_else(|| modified_ms(&response)).map_or(now_ms, |ms| ms.min(now_ms));
-        Ok(Some(ArrivingFile { response, start, published_ms }))
+        // After an earlier check, a file that differs has appeared since. One that does not keeps its age.
+        let appeared_ms = modified_ms(&response).or((!known.episode_hash.is_empty()).then_some(now_ms));
+        Ok(Some(ArrivingFile { response, start, published_ms: episode.published_ms(appeared_ms, now_ms)? }))
     };
     let file = open.await.map_err(|error| DownloadError::Episode(Box::new(error)))?;
     Ok(Found { version, file })
-}
-
-fn decompressed(body: Vec<u8>) -> Result<Vec<u8>, DownloadError> {
-    if !body.starts_with(&GZIP_MAGIC) {
-        return Ok(body);
-    }
-    let (mut plain, mut decoder) = (Vec::new(), MultiGzDecoder::new(body.as_slice()).take(FEED_LIMIT.bytes_max + 1));
-    decoder.read_to_end(&mut plain).map_err(|_| DownloadError::DamagedFeed)?;
-    FEED_LIMIT.check(plain.len() as u64).map(|()| plain)
 }

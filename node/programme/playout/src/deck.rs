@@ -113,6 +113,13 @@ impl Deck {
         due_ms: u64,
         unanchored_at: Option<u64>,
     ) -> u64 {
+        let first = self.due_frame(logged, due_ms, unanchored_at);
+        let returning = self.programme().filter(|it| logged.is_none_or(|logged| logged.sender != it.id));
+        let entered = returning.map(|programme| programme.frame_on_return(first, due_ms));
+        entered.filter(|frame| self.is_ready(*frame, START_LEAD)).unwrap_or(first)
+    }
+
+    fn due_frame(&self, logged: Option<autoradio_media::Progress>, due_ms: u64, unanchored_at: Option<u64>) -> u64 {
         let (position, is_loaded) = (self.progress.position, |frame: &u64| self.frame(*frame).is_some());
         let Some(programme) = self.programme() else { return position };
         let next = logged.filter(|logged| logged.sender == programme.id).map(|logged| logged.next);

@@ -267,7 +267,8 @@ impl Keeper<'_> {
         }
         if best.node != own.node {
             // The programme replaces this node's as soon as it can go on air. The later segments follow.
-            let needed_until = position + programme.format.frames(self.deck.with(|deck| deck.start_lead()));
+            let lead = programme.format.frames(self.deck.with(|deck| deck.start_lead()));
+            let needed_until = programme.frame_on_return(position, u64::MAX) + lead;
             if lacking(&self.installer).is_none_or(|segment| segment.start > needed_until) {
                 self.installer.install_copy(edition.clone(), best.progress).await?;
             }

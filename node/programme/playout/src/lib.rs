@@ -47,7 +47,10 @@ pub use self::{
     player::{Item, Player},
     preview::PREVIEW_DAYS_MAX,
     queue::Queue,
-    rules::{check_format, check_mount, check_show, listener_request_entry_id, pin_entry_id, request_entry_id},
+    rules::{
+        check_format, check_mount, check_show, exceeds_us_limits, listener_request_entry_id, pin_entry_id,
+        request_entry_id,
+    },
     store::FOLDER,
 };
 use self::{

@@ -28,6 +28,7 @@ pub(crate) use pace::{Pace, Stage};
 pub(crate) use plan::{Inputs, Situation, forecast, plan, preview};
 pub(crate) use planner_choice::{EncoderState, planner};
 pub(crate) use programme::{Entry, Origin, Programme, Segment};
+pub use repeats::exceeds_us_limits;
 pub(crate) use reserve::{Excerpt, Reserve, Selection};
 pub(crate) use rotation::Rotation;
 pub use rotation::{listener_request_entry_id, pin_entry_id, request_entry_id};

@@ -2,11 +2,17 @@
 
 use autoradio_machine::{
     Slot,
+    library::TimeOfDay,
     show::{DateChange, Show, Times},
 };
-use autoradio_text::{InvalidValue, invalid};
-use autoradio_timetable::{Broadcast, add_days, broadcast_at, in_week};
+use autoradio_text::{
+    InvalidValue,
+    date::{self, DateError, Side},
+    invalid,
+};
+use autoradio_timetable::{Broadcast, broadcast_at, in_week};
 use jiff::{
+    SignedDuration,
     civil::{Date, Time},
     tz::TimeZone,
 };
@@ -18,35 +24,31 @@ fn quoted(text: &str) -> String {
     format!("{:?}", text.chars().take(QUOTED_CHARS_MAX).collect::<String>())
 }
 
-/// Splits a text into its leading date and the rest. `None` if it does not begin like a date.
-fn split_date(text: &str, today: Date) -> Option<Result<(Date, &str), InvalidValue>> {
-    let text = text.trim();
-    for (word, days) in [("yesterday", -1), ("today", 0), ("tomorrow", 1)] {
-        if text.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)) {
-            return Some(Ok((add_days(today, days), text[word.len()..].trim())));
-        }
-    }
-    let (date, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '-').unwrap_or(text.len()));
-    date.split_once('-').filter(|(year, _)| year.len() == 4)?;
-    let parsed = Date::strptime("%Y-%m-%d", date).ok().filter(|date| Times::YEARS.contains(&date.year()));
-    let rest = rest.strip_prefix('T').filter(|time| time.starts_with(|c: char| c.is_ascii_digit())).unwrap_or(rest);
-    Some(parsed.map(|date| (date, rest.trim_start_matches(',').trim())).ok_or_else(|| not_a_date(date)))
-}
-
-fn not_a_date(text: &str) -> InvalidValue {
+fn not_a_date(text: &str, reason: &DateError) -> InvalidValue {
     let (first, last) = Times::YEARS.into_inner();
-    invalid!("{} is not a date from {first} to {last}; give one such as 2027-01-05, today or tomorrow", quoted(text))
+    invalid!("{} is not a date from {first} to {last}; {reason}", quoted(text))
 }
 
-/// Parses `2027-01-05`, `today` or `tomorrow`.
-///
-/// # Errors
-/// The text is anything else.
+fn checked(text: &str, date: Result<Date, DateError>) -> Result<Date, InvalidValue> {
+    let date = date.and_then(|date| Times::YEARS.contains(&date.year()).then_some(date).ok_or(DateError::Invalid));
+    date.map_err(|reason| not_a_date(text, &reason))
+}
+
+/// Splits a text into the date that `read` finds at its start, and the rest in lower case.
+fn split_date(
+    text: &str,
+    read: impl Fn(&mut &str) -> Result<Option<Date>, DateError>,
+) -> Result<Option<(Date, String)>, InvalidValue> {
+    let lower = text.to_lowercase();
+    let mut rest = lower.as_str();
+    let Some(date) = read(&mut rest).transpose() else { return Ok(None) };
+    let rest = rest.strip_prefix('t').filter(|time| time.starts_with(|c: char| c.is_ascii_digit())).unwrap_or(rest);
+    Ok(Some((checked(text, date)?, rest.trim_start_matches(',').trim().to_owned())))
+}
+
+/// Parses a date such as `2027-01-05` or `tomorrow`.
 pub(crate) fn parse_date(text: &str, today: Date) -> Result<Date, InvalidValue> {
-    match split_date(text, today).transpose()? {
-        Some((date, "")) => Ok(date),
-        _ => Err(not_a_date(text)),
-    }
+    checked(text, date::parse(text, today, Side::Future))
 }
 
 /// Parses a slot with a date, such as `2027-01-05 20:00-22:00`. Returns `None` if the text has no leading date.
@@ -54,11 +56,12 @@ pub(crate) fn parse_date(text: &str, today: Date) -> Result<Date, InvalidValue> 
 /// # Errors
 /// The date or the times are invalid.
 pub(crate) fn parse_dated_slot(text: &str, today: Date) -> Result<Option<(Date, Slot)>, InvalidValue> {
-    let Some((date, times)) = split_date(text, today).transpose()? else { return Ok(None) };
-    let weekday = date.strftime("%a");
-    let slots = Slot::parse_all(&[times.to_owned()]).or_else(|_| Slot::parse_all(&[format!("{weekday} {times}")]));
-    match slots.map_err(|error| error.to_string())?[..] {
-        [slot] if slot.starts_on(date) => Ok(Some((date, slot))),
+    let Some((date, times)) = split_date(text, |rest| date::read(rest, today, Side::Future))? else { return Ok(None) };
+    if times.is_empty() {
+        return Err(invalid!("{} needs a start and an end, as in \"{date} 20:00-22:00\"", quoted(text)));
+    }
+    match Slot::parse_all(&[format!("{} {times}", date.strftime("%a"))]).map_err(|error| error.to_string())?[..] {
+        [slot] => Ok(Some((date, slot))),
         _ => Err(invalid!("{} names another day, but {date} is a {}", quoted(text), date.strftime("%A"))),
     }
 }
@@ -74,13 +77,10 @@ pub fn find_broadcast<'a>(
     text: &str,
     today: Date,
 ) -> Result<Broadcast<'a>, InvalidValue> {
-    let (date, time) = split_date(text, today).transpose()?.ok_or_else(|| not_a_date(text))?;
-    let parsed = Time::strptime("%H:%M", time).or_else(|_| Time::strptime("%H:%M:%S", time));
-    let time = match parsed {
-        _ if time.is_empty() => None,
-        Ok(time) => Some(time),
-        Err(_) => return Err(invalid!("{} is not a time of day; give one such as 20:00", quoted(time))),
-    };
+    let split = split_date(text, |rest| date::read_day(rest, today, Side::Future))?;
+    let (date, time) = split.ok_or_else(|| not_a_date(text, &DateError::Invalid))?;
+    let time = (!time.is_empty()).then(|| time.parse::<TimeOfDay>()).transpose()?;
+    let time = time.map(|time| Time::MIN.saturating_add(SignedDuration::from_secs(time.seconds().into())));
     let regular = show.times.slots.iter().map(|slot| in_week(*slot, date).start).map(|start| (start, start));
     let moved = show.times.changes.iter().filter_map(|(regular, change)| match change {
         DateChange::Moved { date, slot } => Some((*regular, in_week(*slot, *date).start)),
@@ -111,14 +111,20 @@ mod tests {
     fn dates_and_broadcasts_are_read_as_typed() {
         let today = "2027-01-04".parse().unwrap();
         let dated = |text| parse_dated_slot(text, today).map(|it| it.map(|(date, slot)| format!("{date} {slot}"))).ok();
-        for text in ["2027-01-05 20:00-22:00", " 2027-1-5, 8-10pm", "2027-01-05T20:00-22:00", "Tomorrow Tue 20-22"] {
+        for text in [
+            "2027-01-05 20:00-22:00",
+            " 2027-1-5, 8-10pm",
+            "2027-01-05T20:00-22:00",
+            "Tomorrow Tue 20-22",
+            "Tue 5 Jan 8-10pm",
+        ] {
             assert_eq!(dated(text), Some(Some("2027-01-05 Tue 20:00-22:00".into())), "{text}");
         }
         assert_eq!(dated("Tue 20-22"), Some(None));
         for text in ["2027-02-30 20-22", "2027-01-05 Wed 20-22", "2027-01-05", "0027-01-05 20-22", "today 9-5"] {
             assert_eq!(dated(text), None, "{text}");
         }
-        assert!(["05.01.2027", "2027-01-05 20:00", "", "é"].iter().all(|text| parse_date(text, today).is_err()));
+        assert!(["05/01/2027", "2027-01-05 20:00", "", "é"].iter().all(|text| parse_date(text, today).is_err()));
 
         let slots = |texts: &str| Slot::parse_all(&texts.split(';').map(String::from).collect::<Vec<_>>()).unwrap();
         let moved = DateChange::Moved { date: "2027-01-08".parse().unwrap(), slot: slots("Fri 09:00-09:05")[0] };

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_http_client::{self as http_client, exchange, is_same_server};
+use autoradio_http_client::{self as http_client, CookieJar, exchange, is_same_server};
 use autoradio_icy::{
     charset,
     response::{ResponseHead, authorization},
@@ -25,7 +25,6 @@ use tokio::sync::Semaphore;
 use url::Url;
 
 use super::{
-    cookies::CookieJar,
     error::FetchError,
     icy_adapter::adapt,
     played_files::PlayedFiles,
@@ -109,7 +108,8 @@ impl Client {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
             let response = in_time("the server's response", self.send(&url, range.as_ref())).await?;
-            self.cookies.store(&url, &response.head);
+            let cookies = response.head.headers.iter().filter(|(name, _)| name == "set-cookie");
+            self.cookies.store(&url, cookies.map(|(_, value)| value.as_str()));
             let location = response.head.header("location").filter(|_| (300..400).contains(&response.head.status));
             match (response.head.status, location) {
                 (200..300, _) => return in_time("the first data of the response", response.decoded(range)).await,

@@ -15,7 +15,6 @@ mod client;
 #[cfg(test)]
 mod client_tests;
 mod connection;
-mod cookies;
 mod error;
 mod fetch;
 #[cfg(test)]

@@ -227,6 +227,6 @@ async fn latency_sets_the_segments_the_burst_and_the_web_player_on_every_node() 
     edit(origin, "/live", latency("normal")).await;
     sender.write_all(&frames(300..900)).await.unwrap();
     eventually("the segments are long", async || playlist_has("TARGETDURATION:6\n").await).await;
-    assert!(numbers(&read_to(&mut player, "<600>").await).into_iter().eq(300..=600), "the plain stream goes on");
+    assert_eq!(numbers(&read_to(&mut player, "<600>").await), Vec::from_iter(300..=600), "the plain stream goes on");
     cluster.shutdown().await;
 }

@@ -161,6 +161,8 @@ impl Requests {
         let submit = async {
             let requests = catalog.library.queues.get(mount).into_iter().flat_map(|edits| &edits.listener_requests);
             let requested: Vec<_> = requests.map(|request| request.track).collect();
+            let has_us_limits =
+                due.iter().any(|name| catalog.library.playlists.get(name).is_some_and(|it| it.us_limits));
             let look_up = move |index: &SongIndex| {
                 (index.repeat_ms(track), requested.into_iter().filter(|id| index.repeat_ms(*id).is_none()).collect())
             };
@@ -171,7 +173,8 @@ impl Requests {
             }
             let cache = self.playback_of(mount);
             let mut cache = cache.lock().await;
-            let candidate = Candidate { track, repeat_ms, listener: self.listener_hash(mount, ip)?, paused };
+            let candidate =
+                Candidate { track, repeat_ms, has_us_limits, listener: self.listener_hash(mount, ip)?, paused };
             self.store(mount, candidate, &mut cache).await
         };
         timeout(TIMEOUT, submit).await.map_err(|error| failed(mount, &error))?
@@ -237,7 +240,9 @@ impl Requests {
             let mut edits = catalog.library.queues.get(mount).map(|it| QueueEdits::clone(it)).unwrap_or_default();
             candidate.check_interval(&edits.listener_requests, self.context.now_ms())?;
             let playback = cache.get(&self.context, mount).await?;
-            edits.listener_requests = candidate.add_to(&edits.listener_requests, playback, self.context.now_ms())?;
+            let (waiting, now_ms) = (std::mem::take(&mut edits.listener_requests), self.context.now_ms());
+            edits.listener_requests = candidate.add_to(&waiting, playback, now_ms)?;
+            candidate.check_us_limits(&catalog.library, &waiting, playback, now_ms)?;
             let write = LibraryWrite::new(Some(mount.clone()), catalog.revision).queue(mount, Some(&edits));
             // The command names no caller, so it adds nothing to the audit log.
             match raft.propose(Command::Library(write)).await {

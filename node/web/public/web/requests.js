@@ -11,6 +11,7 @@ const MESSAGES = {
   AccessDenied: "denied",
   AlreadyRequested: "duplicate",
   ListFull: "full",
+  PlayedOften: "unknown",
   PlayedRecently: "recent",
   PlayingNow: "playing",
   RequestsClosed: "closed",

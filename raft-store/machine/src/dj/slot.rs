@@ -47,9 +47,14 @@ impl Slot {
         Ok(slots)
     }
 
-    /// The slot in minutes since Monday 00:00. The end may lie in the following week.
+    /// The slot in minutes since Monday 00:00. The end may lie in the following week. An end at :59 includes that minute.
     #[must_use]
     pub fn minutes(self) -> Range<u16> {
+        let Range { start, end } = self.written_minutes();
+        start..end + u16::from(end % 60 == 59)
+    }
+
+    fn written_minutes(self) -> Range<u16> {
         self.start_minute..self.start_minute + self.length_minutes
     }
 
@@ -62,7 +67,7 @@ impl Slot {
 
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", spelling::day_name(self.start_minute), spelling::times(self.minutes()))
+        write!(f, "{} {}", spelling::day_name(self.start_minute), spelling::times(self.written_minutes()))
     }
 }
 
@@ -108,6 +113,9 @@ mod tests {
             "Tue 20h-22h00",
             "Tue: 2000-2200",
             "Tue 20:00-Tue 22:00",
+            "Tue 8p-10p",
+            "8-10pm on Tuesdays",
+            "Tue 20:00:00-22:00:00",
         ] {
             assert_eq!(parse(text).as_deref(), Ok("Tue 20:00-22:00"), "{text}");
         }
@@ -140,16 +148,21 @@ mod tests {
         ] {
             assert_eq!(parse(text).as_deref(), Ok(expected), "{text}");
         }
-        assert_eq!(parse("every day 7-9"), parse("Mon-Sun 7-9"));
+        for (texts, usual) in [
+            (&["every day 7-9", "07:00-09:00", "7-9 daily"][..], "Mon-Sun 7-9"),
+            (&["M-F 6a-10a", "6-10am weekdays", "Monday through Friday 6-10"], "Mon-Fri 06:00-10:00"),
+            (&["weekends", "Sat, Sun all day"], "Sat-Sun 00:00-24:00"),
+        ] {
+            texts.iter().for_each(|text| assert_eq!(parse(text).unwrap(), parse(usual).unwrap(), "{text}"));
+        }
     }
 
     #[test]
     fn invalid_slots_are_rejected_with_a_reason() {
         for (text, reason) in [
             ("", "a day of the week"),
-            ("20:00-22:00", "a day of the week"),
             ("T 20-22", "a day of the week"),
-            ("Tue", "a start and an end"),
+            ("Tue 20:00:30-22:00", "no seconds"),
             ("Tue 20:00", "a start and an end"),
             ("Tue 20:00-22:00 UTC", "station's time zone"),
             ("Tue 20:00-25:00", "00:00 to 24:00"),

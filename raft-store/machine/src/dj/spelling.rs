@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use autoradio_text::{
     clock::{ClockError, ClockTime, DAY_MINUTES, HALF_DAY_MINUTES, Notation},
+    date::{DAYS, read_weekday},
     quantity::{self, Ambiguous},
 };
 
 pub(super) const WEEK_MINUTES: u16 = 7 * DAY_MINUTES;
-pub(super) const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 /// The maximum length of a slot's text. Seven full day names and two times fit.
 const TEXT_CHARS_MAX: usize = 120;
 
@@ -24,9 +24,9 @@ pub struct SlotError {
 enum Problem {
     #[error("it is longer than {TEXT_CHARS_MAX} characters")]
     TooLong,
-    #[error("it must begin with a day of the week in English")]
+    #[error("it needs a day of the week in English, or times")]
     NoDay,
-    #[error("it needs a start and an end, joined by a hyphen")]
+    #[error("it needs a start and an end, such as 06:00-10:00 or 6-10am")]
     NoRange,
     #[error(transparent)]
     InvalidTime(ClockError),
@@ -38,6 +38,8 @@ enum Problem {
     Empty,
     #[error("a time that names its last day can start on only one day")]
     SeveralStartDays,
+    #[error("its times have no seconds")]
+    Seconds,
     #[error("nothing may follow the end time; times are always in the station's time zone")]
     TrailingText,
 }
@@ -58,17 +60,27 @@ struct Parser<'a> {
 
 impl Parser<'_> {
     fn slot(&mut self) -> Result<Vec<Range<u16>>, Problem> {
-        self.skip(&["every"]);
-        let days = self.days()?;
+        let mut days = self.days()?;
         self.skip(&[":", "from"]);
-        let start = self.time()?;
+        if !days.is_empty() && matches!(self.rest.trim(), "" | "all day") {
+            self.rest = "00:00-24:00";
+        }
+        let start =
+            self.time().map_err(|it| if days.is_empty() && it == Problem::NoRange { Problem::NoDay } else { it })?;
         if !self.skip_dash() {
             return Err(Problem::NoRange);
         }
         let end_day = self.day();
         let end = self.time()?;
+        if days.is_empty() {
+            self.skip(&[","]);
+            days = Some(self.days()?).filter(|days| !days.is_empty()).unwrap_or_else(|| (0..7).collect());
+        }
         if !self.rest.trim().is_empty() {
             return Err(Problem::TrailingText);
+        }
+        if start.seconds > 0 || (end.seconds > 0 && (end.minutes % 60, end.seconds) != (59, 59)) {
+            return Err(Problem::Seconds);
         }
         if start.minutes == DAY_MINUTES {
             return Err(Problem::StartsAtEndOfDay);
@@ -84,9 +96,10 @@ impl Parser<'_> {
         Ok(days.iter().map(|day| day * DAY_MINUTES).map(|day| day + minutes.start..day + minutes.end).collect())
     }
 
-    /// Reads a list of days and ranges of days. Monday is 0.
+    /// Reads a list of days and ranges of days, which may be empty. Monday is 0.
     fn days(&mut self) -> Result<Vec<u16>, Problem> {
         let mut days = Vec::new();
+        self.skip(&["every", "on"]);
         loop {
             if self.skip(&["daily", "day"]) {
                 days.extend(0..7);
@@ -98,22 +111,16 @@ impl Parser<'_> {
                 let last = if self.skip_dash() { self.day().ok_or(Problem::NoDay)? } else { first };
                 days.extend((0..=(last + 7 - first) % 7).map(|offset| (first + offset) % 7));
             } else {
-                return if days.is_empty() { Err(Problem::NoDay) } else { Ok(days) };
+                days.sort_unstable();
+                days.dedup();
+                return Ok(days);
             }
             while self.skip(&[",", "/", "&", "+", "and"]) {}
         }
     }
 
-    /// Reads a day's name, its plural, or at least its first two letters.
     fn day(&mut self) -> Option<u16> {
-        let mut ahead = self.rest.trim_start();
-        let word = quantity::take_while(&mut ahead, char::is_alphabetic);
-        let word = word.strip_suffix('s').unwrap_or(word);
-        let is_named = |name: &str| word.len() >= 2 && name.to_lowercase().starts_with(word);
-        let (day, _) = (0..).zip(DAYS).find(|(_, name)| is_named(name))?;
-        self.rest = ahead;
-        self.skip(&["."]);
-        Some(day)
+        read_weekday(&mut self.rest).map(u16::from)
     }
 
     fn time(&mut self) -> Result<ClockTime, Problem> {
@@ -124,7 +131,7 @@ impl Parser<'_> {
     }
 
     fn skip_dash(&mut self) -> bool {
-        self.skip(&["-", "–", "—", "−", "to", "until", "till"])
+        self.skip(&["-", "–", "—", "−", "to", "until", "till", "through", "thru"])
     }
 
     fn skip(&mut self, words: &[&str]) -> bool {

@@ -7,7 +7,11 @@ use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
 
 use super::{InsertRule, Library, LibraryKey, LibraryWrite, TimeOfDay, Track, TrackId};
-use crate::{CallerIdentity, Machine, MountName, Refusal, UniqueId, mount::is_default, relay::is_http_url};
+use crate::{
+    CallerIdentity, Machine, MountName, Refusal, UniqueId,
+    mount::is_default,
+    relay::{check_scheme, is_http_url},
+};
 
 /// The placeholders of a URL, each with its `strftime` format. Braces do not clash with percent-encoding.
 const PLACEHOLDERS: [(&str, &str); 7] = [
@@ -58,7 +62,8 @@ pub struct DownloadState {
     pub published_ms: u64,
     /// When that file arrived.
     pub fetched_ms: u64,
-    /// A hash of the URL to which `etag` and `last_modified` belong. That is the feed's URL if its episode has a date.
+    /// A hash of the URL, after redirects, to which `etag` and `last_modified` belong. That is the feed's URL if its
+    /// episode has a date.
     pub url_hash: String,
     /// The `ETag` header of the last response.
     pub etag: String,
@@ -120,6 +125,7 @@ impl Download {
     /// Checks the limits.
     pub fn check(&self) -> Result<(), InvalidValue> {
         Track::check_path(&self.path).map_err(|error| error.in_field("path"))?;
+        check_scheme(&self.url).map_err(|error| error.in_field("url"))?;
         if !is_http_url(&self.url) {
             let url = redact::url(&self.url);
             let error = invalid!("{url:?} is not a valid URL; give one such as https://news.example.org/latest.mp3");

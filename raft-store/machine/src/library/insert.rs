@@ -1,11 +1,12 @@
 //! The rules by which a playlist's tracks play between the songs.
 
-use std::{fmt, ops::RangeInclusive, str::FromStr};
+use std::{collections::BTreeSet, fmt, ops::RangeInclusive, str::FromStr};
 
 use autoradio_text::{
     InvalidValue,
-    clock::{ClockTime, DAY_MINUTES},
+    clock::{ClockTime, DAY_MINUTES, HALF_DAY_MINUTES, Notation},
     invalid,
+    quantity::Ambiguous,
 };
 use serde::{Deserialize, Serialize};
 
@@ -76,23 +77,42 @@ impl TimeOfDay {
     pub fn seconds(self) -> u32 {
         self.0
     }
+
+    /// Parses a list, and returns its times in order, each once. If any has `am` or `pm`, another may lack it.
+    pub fn parse_all(texts: &[String]) -> Result<Vec<Self>, InvalidValue> {
+        let read = texts.iter().map(|text| Ok((text.trim(), read_time(text)?)));
+        let read = read.collect::<Result<Vec<_>, InvalidValue>>()?;
+        let has_meridiem = read
+            .iter()
+            .any(|(text, time)| time.notation == Notation::TwelveHour && !text.to_lowercase().contains("noon"));
+        let may_lack_pm = |time: &ClockTime| {
+            matches!(time.notation, Notation::Short | Notation::FourDigits) && time.minutes < HALF_DAY_MINUTES
+        };
+        if let Some((text, _)) = read.iter().find(|(_, time)| has_meridiem && may_lack_pm(time)) {
+            return Err(invalid!("{text:?} has no am or pm: {}", Ambiguous(format!("{text}am"), format!("{text}pm"))));
+        }
+        Ok(BTreeSet::from_iter(read.into_iter().map(|(_, time)| Self::from(time))).into_iter().collect())
+    }
+}
+
+fn read_time(text: &str) -> Result<ClockTime, InvalidValue> {
+    let lower = text.to_lowercase();
+    let mut rest = lower.as_str();
+    let time = ClockTime::read(&mut rest).ok().filter(|_| rest.trim().is_empty());
+    time.ok_or_else(|| invalid!("{text:?} is not a time of day; give one such as 08:15, 08:15:30 or 8pm"))
+}
+
+impl From<ClockTime> for TimeOfDay {
+    fn from(time: ClockTime) -> Self {
+        Self(u32::from(time.minutes % DAY_MINUTES) * 60 + u32::from(time.seconds))
+    }
 }
 
 impl FromStr for TimeOfDay {
     type Err = InvalidValue;
 
-    /// Accepts the times that slots accept, and seconds on the 24-hour clock.
     fn from_str(text: &str) -> Result<Self, InvalidValue> {
-        let wrong = || invalid!("{text:?} is not a time of day; give one such as 08:15, 08:15:30 or 8pm");
-        let lower = text.trim().to_lowercase();
-        let mut rest = lower.as_str();
-        let time = ClockTime::read(&mut rest).map_err(|_| wrong())?;
-        let seconds = match rest.trim().strip_prefix(':') {
-            None if rest.trim().is_empty() => Some(0),
-            Some(digits) if digits.len() == 2 && time.has_minutes => digits.parse().ok().filter(|it| *it < 60),
-            _ => None,
-        };
-        Ok(Self(u32::from(time.minutes % DAY_MINUTES) * 60 + seconds.ok_or_else(wrong)?))
+        read_time(text).map(Self::from)
     }
 }
 
@@ -131,8 +151,15 @@ mod tests {
         {
             assert_eq!(typed.parse::<TimeOfDay>().unwrap().to_string(), stored);
         }
-        for typed in ["", ":30", "25:00", "8:15:60", "8:15:3", "8:15 sharp", "8:15:30pm"] {
+        for typed in ["", ":30", "25:00", "8:15:60", "8:15:3", "8:15 sharp", "24:00:01"] {
             assert!(typed.parse::<TimeOfDay>().is_err(), "{typed}");
         }
+    }
+
+    #[test]
+    fn time_without_pm_is_ambiguous_beside_one_that_has_it() {
+        let parse = |list: &str| TimeOfDay::parse_all(&Vec::from_iter(list.split(',').map(String::from)));
+        assert!(parse("4:30,5:30,6:30pm").unwrap_err().to_string().contains(r#""4:30am" or "4:30pm""#));
+        assert_eq!(parse("5:59:50pm,04:30,noon,12:00").unwrap(), parse("4:30,noon,17:59:50").unwrap());
     }
 }

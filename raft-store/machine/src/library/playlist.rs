@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{InsertRule, Selection, Track, TrackId};
 use crate::{
     MountName, Slot, check_addressable,
-    mount::{check_duration, is_default},
+    mount::{check_duration, check_text, is_default},
     show::Times,
 };
 
@@ -168,6 +168,9 @@ pub struct Playlist {
     /// Overrides [`super::Track::is_song`] for its inserts.
     #[serde(skip_serializing_if = "is_default")]
     pub inserts_are_songs: Option<bool>,
+    /// The name under which the public schedule lists its slots. `None` keeps them out of it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub public_name: Option<String>,
 }
 
 impl Default for Playlist {
@@ -187,6 +190,7 @@ impl Default for Playlist {
             insert: None,
             on_time: false,
             inserts_are_songs: None,
+            public_name: None,
             slots: Vec::new(),
             first_date: None,
             last_date: None,
@@ -247,6 +251,7 @@ impl Playlist {
         check_duration("repeat_track_ms", Some(self.repeat_track_ms), Self::REPEAT_MS)?;
         check_duration("repeat_artist_ms", Some(self.repeat_artist_ms), Self::REPEAT_MS)?;
         check_duration("repeat_album_ms", Some(self.repeat_album_ms), Self::REPEAT_MS)?;
+        check_text("public_name", self.public_name.as_deref())?;
         self.selection.check()?;
         self.check_times()?;
         self.check_role()

@@ -29,7 +29,7 @@ pub struct Pin {
     pub on_time: bool,
 }
 
-/// A song that a listener has asked for. It takes the place of a song of the rotation, once the repeat rules allow it.
+/// A song that a listener has asked for. It takes the place of a song of the rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListenerRequest {
     /// When it was made, in milliseconds since 1970. It is later than that of every earlier request.
@@ -42,8 +42,8 @@ pub struct ListenerRequest {
 }
 
 impl ListenerRequest {
-    /// A request that could not play within this time is given up.
-    pub const TIMEOUT_MS: u64 = 2 * 3_600_000;
+    /// A request that could not play within this time is given up. It outlasts live shows, and reaches its next daypart.
+    pub const TIMEOUT_MS: u64 = 24 * 3_600_000;
 }
 
 /// The edits of a queue. The nodes that play the mount derive the queue from these and from the playlists.

@@ -6,7 +6,9 @@ use autoradio_text::{
     InvalidValue, Tags,
     credits::{self, credits, featured_in},
     duration::HOUR_MS,
-    invalid, unicode,
+    invalid,
+    quantity::Ambiguous,
+    unicode,
 };
 use serde::{Deserialize, Serialize};
 
@@ -114,17 +116,37 @@ impl FromStr for Years {
 
     fn from_str(text: &str) -> Result<Self, InvalidValue> {
         let (min, max) = TrackTags::NUMBERS.into_inner();
-        let year = |text: &str| text.trim().parse().ok().filter(|year| (1_000..=max).contains(year));
-        let or = |text: &str, open: u32| if text.trim().is_empty() { Some(open) } else { year(text) };
-        let years = match (text.trim().strip_suffix(['s', 'S']), text.split_once(['-', '–'])) {
-            (Some(decade), _) => year(decade.trim_end_matches('\'')).filter(|it| it % 10 == 0).map(|it| (it, it + 9)),
-            (None, Some((first, last))) => or(first, min).zip(or(last, max)).filter(|years| *years != (min, max)),
-            (None, None) => year(text).map(|year| (year, year)),
+        let lower = text.trim().to_lowercase().replace(" to ", "-");
+        let years = match lower.split_once(['-', '–']).map(|(first, last)| (first.trim(), last.trim())) {
+            None => period(&lower, None)?,
+            Some(("", last)) => period(last, None)?.map(|(_, last)| (min, last)),
+            Some((first, "")) => period(first, None)?.map(|(first, _)| (first, max)),
+            Some((first, last)) => match period(first, None)? {
+                Some((first, _)) => period(last, Some(first))?.map(|(_, last)| (first, last)),
+                None => None,
+            },
         };
-        years.filter(|(first, last)| first <= last).map(|(first, last)| Self { first, last }).ok_or_else(|| {
-            invalid!("{text:?} is not a range of years; give one such as 1994, 1980-1989, 1980s, -1979 or 2020-")
-        })
+        years
+            .filter(|(first, last)| first <= last && *last <= max)
+            .map(|(first, last)| Self { first, last })
+            .ok_or_else(|| {
+                invalid!("{text:?} is not a range of years; give one such as 1994, 1980-1989, 1980s, -1979 or 2020-")
+            })
     }
+}
+
+/// The first and the last year of a year or a decade. At the end of a range from `after`, the century may be left out.
+fn period(text: &str, after: Option<u32>) -> Result<Option<(u32, u32)>, InvalidValue> {
+    let (digits, is_decade) = text.strip_suffix('s').map_or((text, false), |digits| (digits, true));
+    let digits = digits.trim_matches(['\'', '’']);
+    let first = match (digits.parse::<u32>(), digits.len(), after) {
+        (Ok(year @ 1_000..), 4, _) => year,
+        (Ok(year), 2, Some(after)) => after + (year + 100 - after % 100) % 100,
+        (Ok(20), 2, None) if is_decade => return Err(Ambiguous("1920s".into(), "2020s".into()).to_string().into()),
+        (Ok(year), 2, None) if is_decade => year + if year < 20 { 2_000 } else { 1_900 },
+        _ => return Ok(None),
+    };
+    Ok(if is_decade { (first % 10 == 0).then_some((first, first + 9)) } else { Some((first, first)) })
 }
 
 impl fmt::Display for Years {
@@ -162,12 +184,15 @@ mod tests {
             ("1980s", "1980-1989"),
             ("1990's", "1990-1999"),
             ("1994", "1994"),
+            ("'80s", "1980-1989"),
+            ("1998-03", "1998-2003"),
+            ("70s to 00s", "1970-2009"),
             (" -1979", "-1979"),
             ("2020 -", "2020-"),
         ] {
             assert_eq!(typed.parse::<Years>().unwrap().to_string(), stored);
         }
-        for typed in ["", "-", "80s", "1985s", "1990-1980", "1980-89", "new"] {
+        for typed in ["", "-", "20s", "80", "1985s", "1990-1980", "new"] {
             assert!(typed.parse::<Years>().is_err(), "{typed}");
         }
     }

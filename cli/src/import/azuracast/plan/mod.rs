@@ -1,6 +1,7 @@
 //! Translates the stations of a backup into autoradio's items. It contacts no node.
 
 mod addresses;
+mod groups;
 mod hooks;
 mod mounts;
 mod people;

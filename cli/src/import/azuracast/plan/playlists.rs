@@ -1,18 +1,21 @@
 //! Translates playlists. A remote one becomes a download, a show with a relay, or the mount's relay.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use autoradio_azuracast::Playlist;
+use autoradio_azuracast::{Playlist, Schedule};
 use autoradio_machine::library::{Playlist as Limits, WeightedPlaylist};
 use autoradio_proto::admin::{DownloadSettings, PlaylistSettings, ShowSettings};
 use serde_json::json;
 
 use super::{
-    Planner, text,
+    Planner,
+    groups::Groups,
+    people::SHOW_NAME_BYTES_MAX,
+    text,
     timing::{Timing, has_option, timings},
     tracks::library_folder,
 };
-use crate::import::azuracast::item::{CONTENT, Id, Item, Kind, fields_of, library_path};
+use crate::import::azuracast::item::{CONTENT, Id, Item, Kind, fields_of, is_blank, library_path};
 
 /// The longest that a download allows. AzuraCast plays a remote file of any age.
 const REMOTE_FILE_AGE_S: u32 = 365 * 86_400;
@@ -36,33 +39,53 @@ struct Content {
     clock: Vec<String>,
 }
 
+/// A playlist of AzuraCast with some of its times, and the names that it has here.
+struct Variant {
+    id: u32,
+    schedules: Vec<Schedule>,
+    names: Vec<String>,
+}
+
 impl Planner<'_> {
     pub(super) fn add_playlists(&mut self) -> Programme {
         let (station, mut programme) = (self.station, Programme::default());
-        let members = BTreeSet::from_iter(station.playlists.iter().flat_map(|it| &it.members).map(|(id, _)| *id));
-        let (groups, others): (Vec<_>, Vec<_>) = station.playlists.iter().partition(|it| it.source == "playlists");
-        let mut steps = BTreeMap::new();
-        for playlist in others.into_iter().chain(groups) {
-            let part = format!("playlist {}", playlist.name);
-            if playlist.source == "remote_url" && playlist.remote_type != "other" {
+        let (groups, mut variants) = (Groups::of(station), Vec::new());
+        let (of_groups, others): (Vec<_>, Vec<_>) = station.playlists.iter().partition(|it| it.source == "playlists");
+        for original in others.into_iter().chain(of_groups) {
+            let (part, own_times) = (format!("playlist {}", original.name), groups.own_times(original));
+            let (is_listed, is_group) = (own_times.is_some(), original.source == "playlists");
+            let playlist =
+                &Playlist { schedules: own_times.unwrap_or_else(|| original.schedules.clone()), ..original.clone() };
+            if is_stream(playlist) && is_listed {
                 self.add_remote_stream(playlist, &part, &mut programme);
                 continue;
+            } else if is_group && !is_listed {
+                self.note(&part, "The clock of the group that lists it has its members.");
+                continue;
             }
-            let Some(content) = self.content(playlist, &part, &steps) else { continue };
-            let names = self.add_playlist(playlist, &part, &content);
-            if playlist.is_enabled && content.clock.is_empty() {
-                steps.extend(names.first().map(|name| (playlist.id, name.clone())));
-            }
+            let content = match is_group {
+                true => self.group(playlist, &part, &groups, &mut variants),
+                false => self.content(playlist, &part),
+            };
+            let Some(content) = content else { continue };
+            let names = self.add_playlist(playlist, &playlist.id.to_string(), &content, is_listed);
+            variants.push(Variant { id: playlist.id, schedules: playlist.schedules.clone(), names: names.clone() });
             if let Some(reason) = reason_off_air(playlist) {
                 self.note(
                     &part,
                     format!("{reason}, so no mount plays it. To play it, add it on a mount's tab Playlists."),
                 );
-            } else if !members.contains(&playlist.id) {
+            } else if is_listed {
                 let weight = playlist.weight.clamp(1, *WeightedPlaylist::WEIGHTS.end());
                 let weighted =
                     |name| if playlist.kind == "default" && weight > 1 { format!("{name}:{weight}") } else { name };
                 programme.playlists.extend(names.into_iter().map(weighted));
+                if groups.is_member(playlist) && playlist.kind != "default" {
+                    self.note(
+                        &part,
+                        "It becomes an insert during the times of its groups, and no step of their clocks.",
+                    );
+                }
             }
         }
         programme
@@ -81,7 +104,7 @@ impl Planner<'_> {
             self.note(part, "It becomes a show that relays its URL. Shows appear in the public schedule.");
             let show = ShowSettings { relay_urls, ..ShowSettings::default() };
             self.add_shows(&format!("playlist {}", playlist.id), &playlist.name, &playlist.schedules, &show);
-        } else if playlist.kind == "default" && playlist.remote_type == "stream" {
+        } else if playlist.kind == "default" && playlist.remote_type != "playlist" {
             self.note(part, "It becomes the mount's relay. The other playlists play only while its stream fails.");
             programme.relay_urls.extend(relay_urls);
         } else {
@@ -93,12 +116,22 @@ impl Planner<'_> {
         }
     }
 
-    /// `steps` has the name here of each playlist that a group can list. `None` if nothing is left to play.
-    fn content(&mut self, playlist: &Playlist, part: &str, steps: &BTreeMap<u32, String>) -> Option<Content> {
+    /// `None` if nothing is left to play.
+    fn content(&mut self, playlist: &Playlist, part: &str) -> Option<Content> {
         let content = match playlist.source.as_str() {
             "songs" => self.songs(playlist, part),
+            "remote_url" if is_stream(playlist) => {
+                self.note(
+                    part,
+                    "A remote stream cannot be a step of a clock, so it is left out. Add a show that relays it.",
+                );
+                return None;
+            }
             "remote_url" => self.add_download(playlist, part),
-            "playlists" => self.group(playlist, part, steps),
+            "requests" => {
+                self.note(part, "It is not needed, because a request takes the place of the next song here.");
+                return None;
+            }
             source => {
                 self.note(
                     part,
@@ -107,7 +140,7 @@ impl Planner<'_> {
                 return None;
             }
         };
-        if content.tracks.is_empty() && content.folders.is_empty() && content.clock.is_empty() {
+        if content.tracks.is_empty() && content.folders.is_empty() {
             self.note(
                 part,
                 "It has no tracks here, so it is left out. If its files are missing, import again with --media.",
@@ -169,24 +202,48 @@ impl Planner<'_> {
         Content { folders: vec![folder], ..Content::default() }
     }
 
-    fn group(&mut self, group: &Playlist, part: &str, steps: &BTreeMap<u32, String>) -> Content {
+    fn group<'a>(
+        &mut self,
+        group: &'a Playlist,
+        part: &str,
+        groups: &Groups<'a>,
+        variants: &mut Vec<Variant>,
+    ) -> Option<Content> {
         let mut clock = Vec::new();
-        for (id, in_a_row) in &group.members {
-            let Some(member) = self.station.playlists.iter().find(|it| it.id == *id) else { continue };
-            let count = in_a_row.map_or(member.media.len(), |count| count as usize).min(Limits::STEPS_MAX + 1);
-            match steps.get(id) {
-                Some(name) => clock.extend(std::iter::repeat_n(name.clone(), count)),
-                None => self.note(
-                    part,
-                    format!(
-                        "Its clock lacks the member {}, which is disabled, empty, too large or a group.",
-                        member.name
-                    ),
-                ),
+        for step in groups.steps(group) {
+            let of_playlist = Vec::from_iter(variants.iter().filter(|it| it.id == step.playlist.id));
+            if let Some(known) = of_playlist.iter().find(|it| it.schedules == step.schedules) {
+                clock.extend(known.names.iter().cloned());
+            } else if !of_playlist.is_empty() && step.playlist.source == "songs" {
+                let (id, identity) = (step.playlist.id, format!("{} step {}", step.playlist.id, of_playlist.len()));
+                let name = format!("{} in {}", step.playlist.name, group.name);
+                let playlist = Playlist { name, schedules: step.schedules, ..step.playlist.clone() };
+                let content = self.songs(&playlist, &format!("playlist {}", step.playlist.name));
+                let names = self.add_playlist(&playlist, &identity, &content, false);
+                clock.extend(names.iter().cloned());
+                variants.push(Variant { id, schedules: playlist.schedules, names });
+            } else {
+                clock.extend(of_playlist.first().into_iter().flat_map(|it| it.names.iter().cloned()));
             }
         }
+        // A member that is split into parts is a clock itself.
+        let is_clock = |name: &String| {
+            let has_steps = |item: &Item| item.fields.get("clock").is_some_and(|steps| !is_blank(steps));
+            self.plan
+                .items
+                .iter()
+                .any(|item| item.id.kind == Kind::Playlist && item.id.name == *name && has_steps(item))
+        };
+        let (too_large, clock): (Vec<_>, Vec<_>) = clock.into_iter().partition(is_clock);
+        for name in too_large {
+            self.note(part, format!("Its clock lacks {name}, which is a clock itself."));
+        }
+        if clock.is_empty() {
+            self.note(part, "None of its members has tracks here, so it is left out.");
+            return None;
+        }
         self.note(part, "The group becomes a clock, which plays its members in their order.");
-        Content { clock: self.within_steps(part, clock), ..Content::default() }
+        Some(Content { clock: self.within_steps(part, clock), ..Content::default() })
     }
 
     fn within_steps(&mut self, part: &str, mut clock: Vec<String>) -> Vec<String> {
@@ -197,9 +254,9 @@ impl Planner<'_> {
         clock
     }
 
-    /// Returns the names of the playlists that a mount must list.
-    fn add_playlist(&mut self, playlist: &Playlist, part: &str, content: &Content) -> Vec<String> {
-        let database = self.context.database;
+    /// Returns one name for each way in which it plays. `is_listed` is false for a playlist that is only a step.
+    fn add_playlist(&mut self, playlist: &Playlist, identity: &str, content: &Content, is_listed: bool) -> Vec<String> {
+        let (database, part) = (self.context.database, &format!("playlist {}", playlist.name));
         let present = Vec::from_iter(playlist.media.iter().filter(|id| self.context.tracks.contains_key(id)));
         let length_s = present.iter().filter_map(|id| database.media.get(id)).map(|media| media.length_s).sum();
         let timings = timings(playlist, present.len(), length_s, self.shift_minutes);
@@ -221,9 +278,12 @@ impl Planner<'_> {
         let mut names = Vec::new();
         for (index, timing) in timings.into_iter().enumerate() {
             self.note_differences(playlist, part, &timing);
-            let identity = format!("{} {index}", playlist.id);
+            let identity = format!("{identity} {index}");
             let name = if index == 0 { name.clone() } else { format!("{name} ({})", index + 1) };
             let (mut settings, mut content) = (timing.settings, content.clone());
+            if is_listed && !playlist.is_jingle && !playlist.schedules.is_empty() {
+                settings.public_name = self.fitted(part, &text::one_line(&playlist.name), SHOW_NAME_BYTES_MAX);
+            }
             let parts = content.tracks.len().div_ceil(Limits::TRACKS_MAX);
             if timing.is_block && content.clock.is_empty() {
                 let step = PlaylistSettings { insert_in_clocks: Some(true), ..PlaylistSettings::default() };
@@ -283,11 +343,17 @@ impl Planner<'_> {
             return settings;
         }
         let minutes = backend.number("duplicate_prevention_time_range").unwrap_or(DUPLICATE_MINUTES_DEFAULT);
-        let repeat_ms =
-            if playlist.avoid_duplicates { minutes.saturating_mul(60_000).min(*Limits::REPEAT_MS.end()) } else { 0 };
-        settings.repeat_track_ms = Some(repeat_ms);
-        settings.repeat_artist_ms = Some(repeat_ms);
-        settings.requests = Some(self.station.enable_requests && playlist.include_in_requests);
+        let artist_minutes = backend.number("duplicate_prevention_artist_time_range").unwrap_or(minutes);
+        let repeat_ms = |minutes: u32| match playlist.avoid_duplicates {
+            true => minutes.saturating_mul(60_000).min(*Limits::REPEAT_MS.end()),
+            false => 0,
+        };
+        settings.repeat_track_ms = Some(repeat_ms(minutes));
+        settings.repeat_artist_ms = Some(repeat_ms(artist_minutes));
+        let has_request_playlist = self.station.playlists.iter().any(|it| it.source == "requests" && it.is_enabled);
+        let plays_requests =
+            self.station.enable_requests && (has_request_playlist || !self.station.needs_request_playlist);
+        settings.requests = settings.requests.or(Some(plays_requests && playlist.include_in_requests));
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
         let crossfade_ms = (backend.number("crossfade").unwrap_or(CROSSFADE_DEFAULT_S) * 1_000.0) as u32;
         settings.crossfade_ms = match backend.text("crossfade_type").as_str() {
@@ -328,6 +394,10 @@ impl Planner<'_> {
                 "Listeners' requests can play during it. To prevent that, give the playlist to a show.",
             ),
             (
+                playlist.source == "playlists" && timing.settings.requests == Some(false),
+                "Listeners can request the songs of its members during its times. Turn that off in each member.",
+            ),
+            (
                 playlist.order == "random",
                 "It is shuffled, so a track repeats less often than in AzuraCast's random order.",
             ),
@@ -341,6 +411,17 @@ impl Planner<'_> {
             }
         }
     }
+}
+
+/// AzuraCast's type `other` covers both files and HLS streams.
+fn is_stream(playlist: &Playlist) -> bool {
+    let path = playlist.remote_url.split(['?', '#']).next().unwrap_or_default().to_lowercase();
+    let ends_with = |endings: &[&str]| endings.iter().any(|ending| path.ends_with(ending));
+    let is_file = ends_with(&[".mp3", ".m4a", ".mp4", ".aac", ".ogg", ".opus", ".flac", ".wav", ".xml", ".rss"]);
+    let fills_its_time =
+        playlist.kind == "default" && playlist.schedules.iter().all(|it| it.start_minute != it.end_minute);
+    playlist.source == "remote_url"
+        && (playlist.remote_type != "other" || ends_with(&[".m3u8", ".m3u", ".pls"]) || (fills_its_time && !is_file))
 }
 
 fn reason_off_air(playlist: &Playlist) -> Option<&'static str> {

@@ -1,13 +1,10 @@
 //! Notes the features of a backup that have no equivalent.
 
-use autoradio_azuracast::Database;
+use autoradio_azuracast::{Database, Schema};
 use autoradio_text::redact;
 
 use super::Planner;
 use crate::import::azuracast::notes::Notes;
-
-/// The last migration of AzuraCast 0.23.7.
-const NEWEST_KNOWN_VERSION: &str = "Version20260408060000";
 
 impl Planner<'_> {
     pub(super) fn note_remainder(&mut self) {
@@ -95,13 +92,15 @@ impl Planner<'_> {
 
 /// Notes what belongs to no station.
 pub(in super::super) fn installation_notes(database: &Database, notes: &mut Notes) {
+    if database.is_newer() {
+        notes.add(format!(
+            "The backup is from an AzuraCast after {}. Its newer settings are skipped, so compare the result with \
+            radioctl programme MOUNT.",
+            Schema::newest().release
+        ));
+    }
     let has_rows = |tables: &[&str]| tables.iter().any(|table| database.skipped_tables.contains(*table));
     for (applies, text) in [
-        (
-            database.version.as_str() > NEWEST_KNOWN_VERSION,
-            "The backup is from an AzuraCast after 0.23.7. Its newer settings are skipped, so compare the \
-            result with radioctl programme MOUNT.",
-        ),
         (
             has_rows(&["song_history", "listener", "analytics"]),
             "The history of songs and listeners is not imported. Export the reports that you need from AzuraCast.",

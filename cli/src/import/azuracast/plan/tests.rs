@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use autoradio_azuracast::{Database, generate::Generator};
+use autoradio_azuracast::{Database, Schema, generate::Generator};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -17,8 +17,12 @@ const MAIN: &str = "/listen/one/radio.mp3";
 
 /// A station with three tracks of ten minutes.
 fn backup() -> Generator {
+    backup_of(Schema::newest())
+}
+
+fn backup_of(schema: Schema) -> Generator {
     let mut backup = Generator::default();
-    backup.station(1, "one", &json!({"frontend_config": {"port": 8000}}));
+    backup.release(schema).station(1, "one", &json!({"frontend_config": {"port": 8000}}));
     for (id, path) in [(1, "Rock/a.mp3"), (2, "Rock/b.mp3"), (3, "Rockabilly/c.mp3")] {
         backup.track(1, id, path, b"", &json!({"length": 600}));
     }
@@ -36,7 +40,7 @@ impl Planned {
         let (database, mut notes) = (Database::read(backup.dump().as_bytes()).unwrap(), Notes::default());
         let stations = Vec::from_iter(&database.stations);
         let now = "2027-01-04T12:00Z".parse::<Timestamp>().unwrap();
-        let zone = Zone::choose(cluster, &stations, now, &mut notes);
+        let zone = Zone::choose(cluster, &stations, Some(&stations[0].timezone), now, &mut notes).unwrap();
         let standby = standby.map(|url| Standby { url: url.parse().unwrap(), is_private: false });
         let tracks = database.media.keys().map(|id| (*id, Some(format!("t{id}")))).collect();
         let (record, covers) = (&Record::default(), &BTreeMap::new());
@@ -171,6 +175,87 @@ fn group_becomes_a_clock_and_idle_playlists_stay_off_air() {
     assert!(
         planned.get(Kind::Playlist, "off").is_object() && planned.notes.contains("playlist code of one: In AzuraCast")
     );
+}
+
+fn group(backup: &mut Generator, id: u32, name: &str, members: &[u32]) {
+    backup.playlist(1, id, name, &[], &json!({"source": "playlists"}));
+    for (weight, member) in members.iter().enumerate() {
+        backup.row("station_playlist_group", json!({"playlist_group_id": id, "playlist_id": member, "weight": weight}));
+    }
+}
+
+#[test]
+fn nested_groups_become_one_clock_with_their_times() {
+    let mut backup = backup();
+    for (id, name) in [(1, "a"), (2, "b"), (3, "c")] {
+        backup.playlist(1, id, name, &[id], &json!({}));
+    }
+    group(&mut backup, 4, "first", &[1, 2]);
+    group(&mut backup, 5, "second", &[3]);
+    group(&mut backup, 6, "hour", &[4, 5]);
+    let planned = Planned::of(backup.schedule(5, 2200, 200, "7", &json!({"play_only_via_groups": true})));
+    planned.has(Kind::Playlist, "hour", &json!({"clock": ["a", "c in hour", "b", "c in hour"]}));
+    planned.has(Kind::Playlist, "c in hour", &json!({"slots": ["Mon 00:00-02:00", "Sun 22:00-Mon 00:00"]}));
+    planned.has(Kind::Mount, MAIN, &json!({"playlist": ["hour"]}));
+    group(&mut backup, 7, "loop", &[6, 7]);
+    Planned::of(&backup);
+}
+
+#[test]
+fn member_plays_by_itself_outside_its_group_and_an_insert_only_inside() {
+    let mut backup = backup();
+    backup.playlist(1, 1, "jazz", &[1], &json!({})).schedule(1, 900, 1200, "1", &json!({}));
+    backup.playlist(1, 2, "id", &[2], &json!({"type": "once_per_x_songs", "play_per_songs": 6}));
+    group(&mut backup, 3, "morning", &[1, 2]);
+    let planned = Planned::of(backup.schedule(3, 600, 1000, "1", &json!({})));
+    planned.has(Kind::Playlist, "jazz", &json!({"slots": ["Mon 10:00-12:00"], "public_name": "jazz"}));
+    planned.has(Kind::Playlist, "id", &json!({"slots": ["Mon 06:00-10:00"], "jingle_every_songs": 6}));
+    planned.has(Kind::Playlist, "morning", &json!({"clock": ["jazz in morning"]}));
+    planned.has(Kind::Mount, MAIN, &json!({"playlist": ["jazz", "id", "morning"]}));
+}
+
+#[test]
+fn each_release_keeps_the_meaning_of_its_times() {
+    for schema in Schema::all() {
+        let (mut backup, is_old) = (backup_of(schema), schema.release < "0.24");
+        let backend = json!({"duplicate_prevention_artist_time_range": 20});
+        backup.update("station", 1, &json!({"enable_requests": true, "backend_config": backend}));
+        let columns = json!({"end_date": "2027-03-05", "reset_queue_at_start": true, "prevent_requests": true});
+        let planned = Planned::of(backup.playlist(1, 1, "p", &[1], &json!({})).schedule(1, 2200, 200, "", &columns));
+        let (last_date, restart) = if is_old { ("2027-03-04", None) } else { ("2027-03-05", Some(true)) };
+        planned.has(
+            Kind::Playlist,
+            "p",
+            &json!({"last_date": last_date, "restart": restart, "repeat_artist_ms": 1_200_000}),
+        );
+        assert_eq!(planned.get(Kind::Playlist, "p")["requests"] == true, is_old, "{}", schema.release);
+    }
+}
+
+#[test]
+fn remote_stream_becomes_a_relay_and_a_file_a_download() {
+    for (url, is_stream) in [("live/index.m3u8?a=b", true), ("live", true), ("show.MP3?a=b", false)] {
+        let columns =
+            json!({"source": "remote_url", "remote_type": "other", "remote_url": format!("https://a.test/{url}")});
+        let planned = Planned::of(backup().playlist(1, 1, "r", &[], &columns).schedule(1, 2000, 2200, "", &json!({})));
+        assert_eq!(planned.get(Kind::Show, "r").is_object(), is_stream, "{url}");
+    }
+}
+
+#[test]
+fn owner_must_choose_a_zone_if_times_would_move_during_the_year() {
+    let choose = |zones: [&str; 2]| {
+        let mut backup = backup();
+        backup.update("station", 1, &json!({"timezone": zones[0]})).station(2, "two", &json!({"timezone": zones[1]}));
+        for id in [1, 2] {
+            backup.playlist(id, id, "p", &[], &json!({})).schedule(id, 1800, 1900, "", &json!({}));
+        }
+        let database = Database::read(backup.dump().as_bytes()).unwrap();
+        let now = "2027-01-04T12:00Z".parse().unwrap();
+        Zone::choose(&Cluster::default(), &Vec::from_iter(&database.stations), None, now, &mut Notes::default())
+    };
+    assert_eq!(choose(["Europe/Berlin", "Europe/London"]).unwrap().name, "Europe/Berlin");
+    assert!(choose(["Europe/Berlin", "America/New_York"]).unwrap_err().contains("--timezone America/New_York"));
 }
 
 #[test]

@@ -22,37 +22,60 @@ pub(in super::super) struct Zone {
     now: Timestamp,
 }
 
+fn has_schedules(station: &Station) -> bool {
+    station.playlists.iter().any(|it| !it.schedules.is_empty())
+        || station.broadcasters.iter().any(|it| !it.schedules.is_empty())
+}
+
 impl Zone {
-    /// A cluster without a zone gets that of the first station, unless that would move existing times.
+    /// A cluster without a zone gets that of the first station, unless that would move existing times. `chosen` is the
+    /// owner's choice, which is needed if a station's times would be wrong for a part of the year.
     pub(in super::super) fn choose(
         cluster: &Cluster,
         stations: &[&Station],
+        chosen: Option<&str>,
         now: Timestamp,
         notes: &mut Notes,
-    ) -> Self {
+    ) -> Result<Self, String> {
         let timed = ["slots", "insert_at_times", "first_date", "last_date"];
         let has_times = cluster.items.values().any(|fields| timed.iter().any(|name| fields.contains_key(*name)));
         let current = cluster.setting("timezone").or(has_times.then_some("UTC"));
-        let first = stations.iter().map(|it| it.timezone.as_str()).find(|name| TimeZone::get(name).is_ok());
-        let name = current.or(first).unwrap_or("UTC");
-        let zone = Self { name: name.into(), is_new: current.is_none() && name != "UTC", now };
-        for Station { short_name, timezone, .. } in stations.iter().filter(|it| it.timezone != name) {
-            let effect = match zone.offset_minutes(timezone).zip(zone.offset_minutes(name)) {
-                Some(_) => {
-                    "Its times are converted at today's offset. If the zones change their clocks on \
-                    different days, import again after each change"
+        let mut names = stations.iter().filter(|it| has_schedules(it)).chain(stations).map(|it| it.timezone.as_str());
+        let name = chosen.or(current).or(names.find(|name| TimeZone::get(name).is_ok())).unwrap_or("UTC");
+        let zone = Self { name: name.into(), is_new: name != current.unwrap_or("UTC"), now };
+        for station @ Station { short_name, timezone, .. } in stations.iter().filter(|it| it.timezone != name) {
+            let is_steady = zone.is_steady_against(timezone);
+            if is_steady != Some(true) && has_schedules(station) && chosen.is_none() {
+                let why = match is_steady {
+                    None => "this computer lacks the rules of one of them; install tzdata and tzdata-legacy, or",
+                    Some(_) => "they change their clocks on different days;",
+                };
+                return Err(format!(
+                    "{short_name} has its times in {timezone}, all mounts here use {name}, and {why} choose the zone for \
+                    all mounts with --timezone {timezone}, or with --timezone {name} to convert at today's offset"
+                ));
+            }
+            let effect = match is_steady {
+                Some(true) => "Its times are converted",
+                Some(false) => {
+                    "Its times are converted at today's offset. Import again after each change of the clocks"
                 }
-                None => {
-                    "This computer lacks the rules of one of them, so its times are not converted. Install \
-                    tzdata and tzdata-legacy, and import again"
-                }
+                None => "This computer lacks the rules of one of them, so its times are not converted",
             };
             notes.about(
                 short_name,
                 format!("The station's time zone is {timezone}, but all mounts here use {name}. {effect}."),
             );
         }
-        zone
+        Ok(zone)
+    }
+
+    /// Whether another zone is equally far from this one for a year. `None` if either is unknown.
+    fn is_steady_against(&self, other: &str) -> Option<bool> {
+        let (here, there) = (TimeZone::get(&self.name).ok()?, TimeZone::get(other).ok()?);
+        let distance = |at| here.to_offset(at).seconds() - there.to_offset(at).seconds();
+        let mut days = (1..=366).filter_map(|day| self.now.checked_add((24 * day).hours()).ok());
+        Some(days.all(|at| distance(at) == distance(self.now)))
     }
 
     fn offset_minutes(&self, zone: &str) -> Option<i32> {
@@ -117,8 +140,8 @@ pub(super) fn convert(schedule: &Schedule, shift_minutes: i32) -> (Dates, Vec<Wi
     let window =
         |day: &u8| Window { start: ((i32::from(*day) - 1) * DAY_MINUTES + shifted).rem_euclid(WEEK_MINUTES), minutes };
     let [first, mut last] = [&schedule.start_date, &schedule.end_date].map(|text| text.parse::<Date>().ok());
-    // The last night ends on AzuraCast's end date, unless there is only one date. Here a night belongs to its evening.
-    if end < start && end > 0 && first != last {
+    // Here a night belongs to its evening, as a single date always does in AzuraCast.
+    if end < start && end > 0 && first != last && !schedule.has_evening_dates {
         last = last.and_then(|date| date.yesterday().ok());
     }
     let days = shifted.div_euclid(DAY_MINUTES).days();
@@ -142,7 +165,8 @@ mod tests {
     fn converted(times: [u32; 2], day: u8, dates: [&str; 2], shift_minutes: i32) -> String {
         let [start_minute, end_minute] = times.map(|time| time / 100 * 60 + time % 100);
         let [start_date, end_date] = dates.map(String::from);
-        let schedule = Schedule { start_minute, end_minute, days: vec![day], start_date, end_date, loop_once: false };
+        let schedule =
+            Schedule { start_minute, end_minute, days: vec![day], start_date, end_date, ..Schedule::default() };
         let (Dates { first, last }, windows) = convert(&schedule, shift_minutes);
         Vec::from_iter([windows[0].slot()].into_iter().chain(first).chain(last)).join(" ")
     }

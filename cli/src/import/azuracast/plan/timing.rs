@@ -13,7 +13,7 @@ const ONE_PASS_MINUTES_MAX: i32 = 24 * 60;
 /// One way in which a playlist plays. A playlist with several becomes several playlists.
 #[derive(Debug, Default)]
 pub(super) struct Timing {
-    /// Only the settings about time are set.
+    /// Only the settings that its times decide are set.
     pub(super) settings: PlaylistSettings,
     pub(super) is_insert: bool,
     /// Whether each airing has all tracks.
@@ -31,6 +31,12 @@ enum Mode {
     OneTrack,
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Extras {
+    restarts: bool,
+    prevents_requests: bool,
+}
+
 pub(super) fn has_option(playlist: &Playlist, option: &str) -> bool {
     playlist.options.iter().any(|it| it == option)
 }
@@ -40,7 +46,7 @@ pub(super) fn timings(playlist: &Playlist, track_count: usize, length_s: f64, sh
     #[allow(clippy::cast_possible_truncation, reason = "the cast saturates")]
     let length_minutes = ((length_s / 60.0) as i32).min(ONE_PASS_MINUTES_MAX);
     let is_single = has_option(playlist, "single_track") || playlist.source == "remote_url";
-    let mut groups = BTreeMap::<(Dates, Mode), BTreeSet<Window>>::new();
+    let mut groups = BTreeMap::<(Dates, Mode, Extras), BTreeSet<Window>>::new();
     for schedule in &playlist.schedules {
         let (dates, mut windows) = times::convert(schedule, shift_minutes);
         let is_once = schedule.start_minute == schedule.end_minute;
@@ -62,14 +68,23 @@ pub(super) fn timings(playlist: &Playlist, track_count: usize, length_s: f64, sh
                 Mode::Block | Mode::OneTrack => 0,
             };
         }
-        groups.entry((dates, mode)).or_default().extend(windows);
+        let extras = Extras { restarts: schedule.restarts, prevents_requests: schedule.prevent_requests };
+        groups.entry((dates, mode, extras)).or_default().extend(windows);
     }
     if groups.is_empty() {
-        groups.insert((Dates::default(), Mode::During), BTreeSet::new());
+        groups.insert((Dates::default(), Mode::During, Extras::default()), BTreeSet::new());
     }
-    let timing = |((dates, mode), windows): ((Dates, Mode), BTreeSet<Window>)| {
+    let timing = |((dates, mode, extras), windows): ((Dates, Mode, Extras), BTreeSet<Window>)| {
         let slots = times::slots(&windows);
-        let settings = PlaylistSettings { slots, first_date: dates.first, last_date: dates.last, ..Default::default() };
+        let (restart, requests) = (extras.restarts.then_some(true), extras.prevents_requests.then_some(false));
+        let settings = PlaylistSettings {
+            slots,
+            first_date: dates.first,
+            last_date: dates.last,
+            restart,
+            requests,
+            ..Default::default()
+        };
         with_rule(playlist, settings, mode, &windows, shift_minutes)
     };
     groups.into_iter().map(timing).collect()
@@ -98,7 +113,7 @@ fn with_rule(
         (_, Mode::During | Mode::OnePass) => {
             // AzuraCast's scheduled playlists displace the rotation, and mix with each other.
             settings.exclusive = (!windows.is_empty()).then_some(true);
-            settings.restart = (mode == Mode::OnePass).then_some(true);
+            settings.restart = settings.restart.or((mode == Mode::OnePass).then_some(true));
             return Timing { settings, ..Timing::default() };
         }
     }

@@ -48,6 +48,7 @@ pub(super) struct Job<'a> {
     pub(super) backup: &'a Arc<Backup>,
     pub(super) stations: Vec<&'a Station>,
     pub(super) standby: Option<Standby>,
+    pub(super) timezone: Option<&'a str>,
     pub(super) overwrite: bool,
     pub(super) dry_run: bool,
 }
@@ -90,10 +91,13 @@ pub(super) async fn import(session: &Session, job: Job<'_>) -> Result<Outcome, C
     import.load_record().await?;
     let cluster = Box::pin(Cluster::read(session)).await?;
     import.check_mounts(&cluster)?;
+    let Job { stations, timezone, .. } = &import.job;
+    let zone = Zone::choose(&cluster, stations, *timezone, Timestamp::now(), &mut import.notes.borrow_mut());
+    let zone = zone.map_err(|reason| CliError::Usage(format!("import: nothing was changed, because {reason}")))?;
     let tracks = Box::pin(import.plan_tracks()).await?;
     import.check_podcast_files()?;
     // From here on, an error goes into the report, which must still show what was done.
-    let result = Box::pin(import.run(cluster, tracks)).await;
+    let result = Box::pin(import.run(cluster, zone, tracks)).await;
     let saved = import.save_record().await;
     Ok(import.outcome(result.and(saved).err()))
 }
@@ -115,9 +119,8 @@ fn rejection(error: CliError) -> Result<String, CliError> {
 }
 
 impl Import<'_> {
-    async fn run(&self, mut cluster: Cluster, tracks: tracks::Tracks) -> Result<(), CliError> {
+    async fn run(&self, mut cluster: Cluster, zone: Zone, tracks: tracks::Tracks) -> Result<(), CliError> {
         let (database, stations) = (&self.job.backup.database, &self.job.stations);
-        let zone = Zone::choose(&cluster, stations, Timestamp::now(), &mut self.notes.borrow_mut());
         self.set_zone(&zone).await?;
         // Tracks need the mount to which they belong.
         for station in stations.iter().filter(|_| !self.job.dry_run) {

@@ -54,6 +54,7 @@ impl Import<'_> {
         let overwrite = self.job.overwrite;
         let misnamed = items.iter().filter(|it| it.id.kind == Kind::Mount && it.id.name.parse::<MountName>().is_err());
         self.report.borrow_mut().left_out.extend(misnamed.map(|it| it.id.clone()));
+        let mounts = Vec::from_iter(items.iter().filter(|it| it.id.kind == Kind::Mount).map(|it| it.id.clone()));
         // A node reports only one rejected item at a time.
         let (request, mut reply) = loop {
             let changes = changes::decide(&items, cluster, &self.record.borrow(), overwrite, &mut Notes::default());
@@ -63,6 +64,13 @@ impl Import<'_> {
                 Err(error) => self.leave_out(&mut items, &changes, error)?,
             }
         };
+        if let Some(first) =
+            mounts.first().filter(|_| mounts.iter().all(|id| self.report.borrow().left_out.contains(id)))
+        {
+            return Err(CliError::Usage(format!(
+                "neither the {first} nor another of its station can be imported; see the notes"
+            )));
+        }
         let mut changes =
             changes::decide(&items, cluster, &self.record.borrow(), overwrite, &mut self.notes.borrow_mut());
         let is_written = changes.iter().any(|change| change.is_written);

@@ -39,8 +39,10 @@ fn accounts(machine: &Machine, name: &str, mount: Option<&str>) -> Vec<(Subject,
     let user = machine.auth_user(name).filter(|_| mount.is_none()).and_then(|user| user.password_hash.clone());
     let mut accounts = Vec::from_iter(user.map(|hash| (Subject::User(name.to_owned()), hash)));
     for (path, settings) in &machine.catalog().mounts {
-        if let Some(dj) = settings.djs.get(name).filter(|_| mount.is_none_or(|mount| mount == path.as_str())) {
-            accounts.push((Subject::Dj { mount: path.clone(), name: name.to_owned() }, dj.password_hash.clone()));
+        if let Some((name, dj)) =
+            settings.dj_for_login(name).filter(|_| mount.is_none_or(|mount| mount == path.as_str()))
+        {
+            accounts.push((Subject::Dj { mount: path.clone(), name: name.clone() }, dj.password_hash.clone()));
         }
     }
     accounts

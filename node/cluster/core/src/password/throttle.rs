@@ -71,7 +71,8 @@ impl GuessLimiter {
         check: impl Future<Output = T>,
         is_wrong: impl FnOnce(&T) -> bool,
     ) -> Result<T, Throttled> {
-        let admitted = self.lock().admit(account, from, Instant::now());
+        // A DJ's name matches in any case.
+        let admitted = self.lock().admit(&account.to_lowercase(), from, Instant::now());
         let attempt = admitted.map_err(|wait| Throttled { wait_s: wait.as_secs() + 1 })?;
         let result = check.await;
         if is_wrong(&result) {

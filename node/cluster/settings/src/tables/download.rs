@@ -2,7 +2,11 @@
 
 use autoradio_machine::library::{Download, InsertRule};
 use autoradio_proto::admin::DownloadSettings;
-use autoradio_text::{InvalidValue, invalid, redact};
+use autoradio_text::{
+    InvalidValue,
+    duration::{HOUR, MINUTE},
+    invalid, redact,
+};
 
 use crate::{
     Kind::{List, LongDuration, Switch, Text},
@@ -17,7 +21,8 @@ settings_table! {
         path: Setting::new("path", "Track", Text("PATH"), "The track's path in the library, such as News/latest.mp3")
             .argument(),
         every_s: Setting::new("every", "Interval", LongDuration(Download::EVERY_S), "Check the URL at this interval")
-            .default("15m, unless there are times of the day"),
+            .default("15m, unless there are times of the day")
+            .usual_unit(MINUTE),
         at: Setting::new(
             "at",
             "Times of the day",
@@ -30,7 +35,8 @@ settings_table! {
             LongDuration(Download::MAX_AGE_S),
             "How long a file may play after it was published. An older one is skipped",
         )
-        .default("24h"),
+        .default("24h")
+        .usual_unit(HOUR),
         allow_private: Setting::new(
             "allow-private",
             "Allow private addresses",

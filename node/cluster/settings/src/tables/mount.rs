@@ -5,7 +5,7 @@
 
 use autoradio_machine::{FileName, Latency, Mount, MountName, Relay, Transcode, library::PlayoutFormat};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
-use autoradio_text::{InvalidValue, invalid, redact};
+use autoradio_text::{InvalidValue, duration::HOUR, invalid, redact};
 
 use crate::{
     Kind::{
@@ -173,8 +173,7 @@ settings_table! {
             "Report a source whose audio is silent or frozen for this long, and play the fallback until the source \
              recovers. Write off to allow silence",
         )
-        .default("30s, and only playlists take over")
-        .parser(|text| super::playlist::parse_ms(text, Mount::SILENCE_AFTER_MS)),
+        .default("30s, and only playlists take over"),
         hls_aac: Setting::new(
             "hls-aac",
             "AAC for HLS",
@@ -290,6 +289,7 @@ settings_table! {
             Duration(Mount::MAX_LISTEN_TIME_MS),
             "How long a listener may stay connected",
         )
+        .usual_unit(HOUR)
         .default("no limit")
         .restriction(),
         record_s: Setting::new(
@@ -304,7 +304,8 @@ settings_table! {
             "Rewind",
             LongDuration(Mount::REWIND_S),
             "How far HLS listeners can go back in time",
-        ),
+        )
+        .usual_unit(HOUR),
         cover: Setting::new(
             "cover",
             "Cover",

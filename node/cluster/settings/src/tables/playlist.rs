@@ -1,6 +1,6 @@
 //! The table of a playlist's settings.
 
-use std::{collections::BTreeSet, ops::RangeInclusive, time};
+use std::collections::BTreeSet;
 
 use autoradio_machine::{
     Slot,
@@ -9,20 +9,15 @@ use autoradio_machine::{
 use autoradio_proto::admin::PlaylistSettings;
 use autoradio_text::{
     InvalidValue,
-    duration::{self, DurationError, HOUR, MILLISECOND, MINUTE, check_bare_number},
+    duration::{DAY, HOUR, MINUTE},
 };
-use serde_json::Value;
 
 use crate::{
     Kind::{Duration, Items, List, LongDuration, Number, OptionalBool, Switch, Text},
     Resource, Setting,
     resource::settings_table,
     stored::{Item, Stored, Style},
-    value::reason,
 };
-
-/// A shorter distance is less than two songs.
-const REPEAT_PLAUSIBLE: time::Duration = time::Duration::from_secs(300);
 
 settings_table! {
     Playlist as PlaylistSettings, Tidy;
@@ -37,8 +32,7 @@ settings_table! {
             Duration(Playlist::CROSSFADE_MS),
             "Instead of segues, how long a track fades into the next one. Write off for speech and mixes",
         )
-        .default("segues")
-        .parser(|text| parse_ms(text, Playlist::CROSSFADE_MS)),
+        .default("segues"),
         normalize: Setting::new("normalize", "Even loudness", OptionalBool, "Bring all tracks to the same loudness, -16 LUFS")
             .default("true"),
         repeat_track_ms: Setting::new(
@@ -48,7 +42,7 @@ settings_table! {
             "For shuffling and requests, the shortest time before a track plays again, or off",
         )
         .default("2h")
-        .parser(|text| parse_repeat_ms(text, HOUR)),
+        .usual_unit(HOUR),
         repeat_artist_ms: Setting::new(
             "repeat-artist",
             "Time before an artist repeats",
@@ -56,7 +50,7 @@ settings_table! {
             "For shuffling and requests, the shortest time before an artist plays again, or off",
         )
         .default("30m")
-        .parser(|text| parse_repeat_ms(text, MINUTE)),
+        .usual_unit(MINUTE),
         repeat_album_ms: Setting::new(
             "repeat-album",
             "Time before an album repeats",
@@ -64,7 +58,7 @@ settings_table! {
             "For shuffling and requests, the shortest time before an album plays again, or off",
         )
         .default("off")
-        .parser(|text| parse_repeat_ms(text, MINUTE)),
+        .usual_unit(MINUTE),
         us_limits: Setting::new(
             "us-limits",
             "US limits",
@@ -111,6 +105,12 @@ settings_table! {
             "Whether listeners see the titles of its inserts, and royalty reports list them",
         )
         .default("true for a track with an artist, and an ISRC or a length of 100 s"),
+        public_name: Setting::new(
+            "public-name",
+            "Name in the public schedule",
+            Text("TEXT"),
+            "List its times in the public schedule under this name",
+        ),
         requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners request its tracks"),
     }
     combined {
@@ -142,7 +142,7 @@ settings_table! {
             Duration(InsertRule::INTERVAL_MS),
             "Make the tracks inserts, and play one at this interval from the start of its times, or from midnight",
         )
-        .parser(parse_interval),
+        .usual_unit(MINUTE),
         insert_at_minutes: Vec<String> = Setting::new(
             "insert-at-minutes",
             "Minutes of the hour",
@@ -177,14 +177,14 @@ settings_table! {
             LongDuration(Selection::AGE_S),
             "Only tracks that were uploaded within this time",
         )
-        .parser(parse_age),
+        .usual_unit(DAY),
         older_than_s: Setting::new(
             "older-than",
             "Older than",
             LongDuration(Selection::AGE_S),
             "Only tracks that were uploaded at least this long ago",
         )
-        .parser(parse_age),
+        .usual_unit(DAY),
     }
     other { mount, tracks, folders, insert }
 }
@@ -256,7 +256,7 @@ fn field_of(rule: &InsertRule) -> &'static str {
 fn given_rule(settings: &PlaylistSettings) -> Result<Option<InsertRule>, InvalidValue> {
     let minutes: Result<BTreeSet<_>, _> = settings.insert_at_minutes.iter().map(|text| parse_minute(text)).collect();
     let minutes = minutes.map_err(|error| error.in_field("insert_at_minutes"))?;
-    let times = TimeOfDay::parse_all(&settings.insert_at_times, Style::Tidy);
+    let times = TimeOfDay::parse_all(&settings.insert_at_times);
     let times = times.map_err(|error| error.in_field("insert_at_times"))?;
     let rules = [
         settings.jingle_every_songs.filter(|songs| *songs > 0).map(InsertRule::EverySongs),
@@ -276,34 +276,10 @@ fn given_rule(settings: &PlaylistSettings) -> Result<Option<InsertRule>, Invalid
     Err(InvalidValue::from(error).in_field(field_of(&second)))
 }
 
-fn parse_interval(text: &str) -> Result<Value, InvalidValue> {
-    check_bare_number(text, HOUR, MINUTE).map_err(reason)?;
-    Duration(InsertRule::INTERVAL_MS).parse_duration(text).map(Into::into).map_err(reason)
-}
-
-fn parse_age(text: &str) -> Result<Value, InvalidValue> {
-    check_bare_number(text, HOUR, duration::DAY).map_err(reason)?;
-    let age_s = duration::parse_count(text, duration::SECOND).map_err(reason)?;
-    if Selection::AGE_S.contains(&age_s) { Ok(age_s.into()) } else { Err("give 1h to 3650d, such as 90d".into()) }
-}
-
-fn parse_repeat_ms(text: &str, likely_unit: time::Duration) -> Result<Value, InvalidValue> {
-    let may_be_hours = text.trim().parse().is_ok_and(|number: f64| number <= 24.0);
-    check_bare_number(text, REPEAT_PLAUSIBLE, if may_be_hours { likely_unit } else { MINUTE }).map_err(reason)?;
-    parse_ms(text, Playlist::REPEAT_MS)
-}
-
 /// Stations write the minute of each hour as `:30`.
 fn parse_minute(text: &str) -> Result<u32, InvalidValue> {
     let minute = text.trim().trim_start_matches(':').parse().ok();
     Ok(minute.filter(|minute| *minute < 60).ok_or("give a minute from 0 to 59")?)
-}
-
-pub(super) fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<Value, InvalidValue> {
-    let max_ms = *valid_ms.end();
-    let ms =
-        if text.eq_ignore_ascii_case("off") { 0 } else { Duration(valid_ms).parse_duration(text).map_err(reason)? };
-    if ms > max_ms { Err(reason(DurationError::TooLong(MILLISECOND * max_ms))) } else { Ok(ms.into()) }
 }
 
 #[cfg(test)]
@@ -344,8 +320,15 @@ mod tests {
     }
 
     #[test]
-    fn crossfade_is_off_or_a_bounded_duration() {
-        let parsed = ["off", "3", "500ms", "16s", "on"].map(|text| parse_ms(text, Playlist::CROSSFADE_MS).ok());
-        assert_eq!(parsed, [Some(0), Some(3_000), Some(500), None, None].map(|ms| ms.map(Value::from)));
+    fn duration_is_off_or_bounded_and_has_one_reading() {
+        let parse = |name, text| {
+            let setting = <PlaylistSettings as crate::Settings>::TABLE.iter().find(|it| it.name == name).unwrap();
+            setting.parse(text).map(|ms| ms.as_u64().unwrap()).map_err(|error| error.to_string())
+        };
+        let parsed = ["off", "3", "500ms", "16s", "on"].map(|text| parse("crossfade", text).ok());
+        assert_eq!(parsed, [Some(0), Some(3_000), Some(500), None, None]);
+        assert!(parse("repeat-track", "900").unwrap_err().contains(r#""900s" or "900m""#));
+        assert!(parse("repeat-track", "4").unwrap_err().contains(r#""4s" or "4h""#));
+        assert_eq!([parse("repeat-track", "7200"), parse("insert-every", "1h30")], [Ok(7_200_000), Ok(5_400_000)]);
     }
 }

@@ -8,14 +8,12 @@ use autoradio_machine::{
 };
 use autoradio_proto::admin::ShowSettings;
 use autoradio_text::{InvalidValue, duration, redact};
-use serde_json::Value;
 
 use crate::{
     Kind::{Items, LongDuration, OptionalBool, Paragraph, Switch, Text},
     Resource, Setting,
     resource::settings_table,
     stored::{Stored, Style},
-    value::reason,
 };
 
 settings_table! {
@@ -99,7 +97,7 @@ settings_table! {
             "How long an episode is public, from the end of its broadcast",
         )
         .default("never for a podcast, and otherwise 14d")
-        .parser(parse_expiry)
+        .usual_unit(duration::DAY)
         .restriction(),
         author: Setting::new("author", "Author", Text("TEXT"), "The feed's author").default("the mount's name"),
         language: Setting::new("language", "Language", Text("CODE"), "The feed's language, such as en, de or pt-br"),
@@ -168,9 +166,4 @@ impl Resource for Show {
             _ => reset_field(self, field),
         }
     }
-}
-
-fn parse_expiry(text: &str) -> Result<Value, InvalidValue> {
-    duration::check_bare_number(text, duration::HOUR, duration::DAY).map_err(reason)?;
-    duration::parse_count(text, duration::SECOND).map(Into::into).map_err(reason)
 }

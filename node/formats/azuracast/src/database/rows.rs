@@ -21,6 +21,7 @@ pub(super) fn station(row: &Row<'_>) -> Result<Station, Error> {
         enable_public_page: row.flag_or_true("enable_public_page"),
         enable_streamers: row.flag("enable_streamers"),
         enable_requests: row.flag("enable_requests"),
+        needs_request_playlist: row.flag("requests_only_via_playlists"),
         enable_hls: row.flag("enable_hls"),
         enable_on_demand: row.flag("enable_on_demand"),
         fallback_path: row.text("fallback_path"),
@@ -90,10 +91,19 @@ fn cues(row: &Row<'_>) -> Cues {
         // The form stores 0 for a value that is not set.
         number.filter(|number| number.is_finite() && *number != 0.0)
     };
+    // AzuraCast ignores the points that do not fit the file or each other. A negative end counts from the file's end.
+    let length_s = row.optional("length").filter(|length_s| *length_s > 0.0).unwrap_or(f64::INFINITY);
+    let in_file = |seconds: &f64| (0.0..length_s).contains(seconds);
+    let end_s = value("cue_out").map(|end_s| if end_s < 0.0 { length_s + end_s } else { end_s });
+    let (cue_in_s, cue_out_s) = match (value("cue_in").filter(in_file), end_s.filter(in_file)) {
+        (Some(start_s), Some(end_s)) if end_s < start_s => (None, None),
+        points => points,
+    };
+    let plays = cue_in_s.unwrap_or(0.0)..=cue_out_s.unwrap_or(length_s);
     Cues {
-        cue_in_s: value("cue_in"),
-        cue_out_s: value("cue_out"),
-        start_next_s: value("cross_start_next").or_else(|| value("fade_start_next")),
+        cue_in_s,
+        cue_out_s,
+        start_next_s: value("cross_start_next").or_else(|| value("fade_start_next")).filter(|it| plays.contains(it)),
         amplify_db: value("amplify"),
         has_fades: ["fade_in", "fade_out", "fade_overlap"].iter().any(|name| value(name).is_some()),
     }
@@ -134,7 +144,11 @@ pub(super) fn schedule(row: &Row<'_>) -> Schedule {
         days: if days.is_empty() { (1..=7).collect() } else { days },
         start_date: row.text("start_date"),
         end_date: row.text("end_date"),
+        has_evening_dates: row.columns.contains_key("prevent_requests"),
         loop_once: row.flag("loop_once"),
+        prevent_requests: row.flag("prevent_requests"),
+        restarts: row.flag("reset_queue_at_start"),
+        is_only_for_groups: row.flag("play_only_via_groups"),
     }
 }
 

@@ -163,7 +163,7 @@ fn documents() {
     Date: Tue, 24 Nov 2026 09:00:00 GMT
     Allow: GET, HEAD, PUT, SOURCE, OPTIONS
     Access-Control-Allow-Methods: GET, HEAD, OPTIONS
-    Access-Control-Allow-Headers: Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range
+    Access-Control-Allow-Headers: Origin, Accept, X-Requested-With, Content-Type, Icy-MetaData, Range, Authorization, X-API-Key
     Access-Control-Max-Age: 600
     Content-Type: text/plain; charset=utf-8
     Content-Length: 0

@@ -86,6 +86,34 @@ async fn request_is_conditional_only_for_the_same_url() {
 }
 
 #[tokio::test]
+async fn validators_belong_to_the_final_url() {
+    let file = response(&format!("200 OK\r\nETag: \"one\"\r\nLast-Modified: {ELEVEN}"), "audio");
+    let steps = [("/a?s=1", &file), ("/a?s=1", &response("304 Not Modified", "")), ("/a?s=2", &file), ("/b", &file)];
+    let responses = steps.iter().flat_map(|(to, file)| [redirect(to), file.to_vec()]).collect();
+    let (server, mut known) = (Server::start("127.0.0.1", responses).await, Version::default());
+    for is_new in [true, false, false, true] {
+        let (version, file) = fetch(&client(), &server.url, &known).await.unwrap();
+        assert_eq!(file.is_some(), is_new);
+        known = version;
+    }
+    assert_eq!(server.saw("if-"), [false, false, false, true, false, false, false, false]);
+}
+
+#[tokio::test]
+async fn cookie_lasts_for_one_chain_and_compressed_audio_is_expanded() {
+    let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
+    compressed.write_all("audio".repeat(1_000).as_bytes()).unwrap();
+    let compressed = compressed.finish().unwrap();
+    let link = response("302 Found\r\nLocation: /file\r\nSet-Cookie: guest=1", "");
+    let [whole, cut] = [0, 9].map(|lost| response("200 OK", &compressed[..compressed.len() - lost]));
+    let server = Server::start("127.0.0.1", vec![link.clone(), whole, link, cut]).await;
+    let (_, file) = fetch(&client(), &server.url, &Version::default()).await.unwrap();
+    assert_eq!(file.unwrap().0, "audio".repeat(1_000));
+    assert!(fetch(&client(), &server.url, &Version::default()).await.unwrap_err().contains("cut short"));
+    assert_eq!(server.saw("cookie: guest=1"), [false, true, false, true]);
+}
+
+#[tokio::test]
 async fn date_in_the_future_is_neither_believed_nor_sent_back() {
     let file = response("200 OK\r\nLast-Modified: Wed, 06 Jan 2027 11:00:00 GMT", "audio");
     let server = Server::start("127.0.0.1", vec![file]).await;

@@ -11,8 +11,6 @@ use super::{Entry, OutputFormat};
 const SILENCE_KEPT_US: u64 = 1_000_000;
 /// An ending lasts at most this long after a measured segue point. The rest is inaudible below the next track.
 const TAIL_MAX: Duration = Duration::from_secs(6);
-/// A track that ends in the middle of its sound fades for at least this long, so that it does not click.
-const FADE_MIN: Duration = Duration::from_millis(20);
 
 /// Samples of a file that an entry leaves out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +31,26 @@ pub(crate) struct Segue {
     pub is_set: bool,
 }
 
+/// The ends of an entry that lie in the middle of its sound. The mixer fades them, whatever the joint is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Cuts {
+    pub at_start: bool,
+    pub at_end: bool,
+}
+
+impl Cuts {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// The part of a file that plays, in samples.
 #[derive(Default)]
 pub(super) struct Extent {
     pub offset: u64,
     pub length: u64,
     pub gaps: Vec<Gap>,
+    pub cuts: Cuts,
     pub overlap_max: u64,
     pub segue: Option<Segue>,
 }
@@ -47,7 +59,8 @@ impl Extent {
     /// A show's file keeps its silences, so that it follows the clock.
     pub(super) fn of_file(format: OutputFormat, track: &Track, passed_ms: u64) -> Self {
         let [offset, stop] = [passed_ms * 1_000, track.levels.length_us].map(|us| samples(format, us));
-        Self { offset, length: stop.saturating_sub(offset).max(format.frame_samples()), ..Self::default() }
+        let cuts = Cuts { at_start: offset > 0, at_end: false };
+        Self { offset, length: stop.saturating_sub(offset).max(format.frame_samples()), cuts, ..Self::default() }
     }
 
     pub(super) fn of_track(format: OutputFormat, track: &Track, playlist: &Playlist) -> Self {
@@ -67,21 +80,19 @@ impl Extent {
         let length = in_entry(samples(format, levels.end_us)).max(format.frame_samples());
         let crossfade = crossfade(format, playlist, length);
         let is_set = track.cues.segue_us.is_some();
+        let ends_early = levels.end_us < track.levels.end_us;
+        let cuts = Cuts { at_start: levels.start_us > track.levels.start_us, at_end: ends_early };
         if !is_set && !playlist.uses_segues() {
-            return Self { offset, length, gaps, overlap_max: crossfade, segue: None };
+            return Self { offset, length, gaps, cuts, overlap_max: crossfade, segue: None };
         }
         let mut point = levels.segue_us.map_or(length - crossfade, |us| in_entry(samples(format, us)).clamp(1, length));
-        let ends_early = levels.end_us < track.levels.end_us;
-        if ends_early {
-            point = point.min(length - format.samples(FADE_MIN).min(length / 2));
-        }
         let mut end = length;
         if !is_set {
             point = point.max(length / 2);
             end = end.min(point + format.samples(TAIL_MAX));
         }
         let segue = Segue { tail: end - point, fades: ends_early || end < length || levels.segue_us.is_none(), is_set };
-        Self { offset, length: end, gaps, overlap_max: segue.tail, segue: Some(segue) }
+        Self { offset, length: end, gaps, cuts, overlap_max: segue.tail, segue: Some(segue) }
     }
 }
 

@@ -9,16 +9,24 @@ use std::{
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{InsertRule, Library, Members, NamedPlaylist, Playlist, PlaylistName, Track, TrackId},
+    library::{InsertRule, Library, ListenerRequest, Members, NamedPlaylist, Playlist, PlaylistName, Track, TrackId},
 };
-use autoradio_timetable::{airings, due_periods, local_time};
+use autoradio_text::duration::DAY_MS;
+use autoradio_timetable::{airings, day_ms, due_periods, local_time};
 use jiff::tz::TimeZone;
 
-use super::{Inputs, repeats::memory_ms, shuffle::Shuffle};
+use super::{
+    Inputs,
+    repeats::memory_ms,
+    shuffle::{Shuffle, length_ms},
+};
 
 /// A fetched track is expected to be renewed before any later time, unless it is stale already. Every entry is planned
 /// again within this time before it plays.
 const RENEWAL_MS: u64 = 15 * 60_000;
+
+/// A track of this length is a recorded programme, unless it has an ISRC.
+const PROGRAMME_MIN_MS: u64 = 10 * 60_000;
 
 /// The time by which a plan of `now_ms` judges whether a track is stale at `time_ms`.
 pub(super) fn staleness_ms(now_ms: u64, time_ms: u64) -> u64 {
@@ -48,11 +56,11 @@ pub(crate) fn depends_on_time(library: &Library, name: &MountName, mount: &Mount
     used.any(|(_, it)| it.has_times() || it.restart || it.selection.depends_on_time()) || !library.downloads.is_empty()
 }
 
-/// Playout that returns at `now_ms` starts with what is ordered for a second within these times. A source that ends on
+/// Playout that returns at `now_ms` is prepared for what is ordered for a second within these times. A source that ends on
 /// the hour is usually a little late. If it is early, a song could not make way in time: both the plan for the return
 /// and the first plan on air take a few seconds to encode and to reach the playing node.
 pub(super) fn times_on_return(now_ms: u64) -> Range<u64> {
-    now_ms.saturating_sub(60_000)..now_ms + 10_000
+    now_ms.saturating_sub(60_000)..now_ms + 15_000
 }
 
 /// The inserts' and pins' times within [`times_on_return`].
@@ -81,6 +89,7 @@ pub(super) struct List<'a> {
     pub playlist: &'a Playlist,
     pub members: Vec<(TrackId, &'a Track)>,
     pub shuffle: OnceCell<Shuffle>,
+    is_programme: OnceCell<bool>,
     /// Whether it lacks a track because that is stale.
     pub has_stale: bool,
     /// The times at which the same tracks are selected, and those at which the same ones are stale.
@@ -88,12 +97,35 @@ pub(super) struct List<'a> {
     same_stale: Range<u64>,
 }
 
+impl List<'_> {
+    /// Whether most of its time is that of recorded programmes or fetched files, and not that of songs.
+    pub(super) fn is_programme(&self) -> bool {
+        *self.is_programme.get_or_init(|| {
+            let (mut programmes_ms, mut songs_ms) = (0, 0);
+            for (_, track) in &self.members {
+                let is_long = length_ms(track) >= PROGRAMME_MIN_MS;
+                match track.tags.isrc.is_empty() && (is_long || track.expires_ms.is_some()) {
+                    true => programmes_ms += length_ms(track),
+                    false => songs_ms += length_ms(track),
+                }
+            }
+            !self.playlist.is_insert() && programmes_ms > songs_ms
+        })
+    }
+}
+
 /// How far the playlists' times are ignored, because the mount would otherwise have no song.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Leniency {
     None,
+    /// A slot on the same day is enough.
+    Hours,
     Slots,
     SlotsAndDates,
+}
+
+impl Leniency {
+    const ALL: [Self; 4] = [Self::None, Self::Hours, Self::Slots, Self::SlotsAndDates];
 }
 
 /// The playlists that supply the songs at some time.
@@ -175,6 +207,7 @@ impl<'a> Lists<'a> {
             playlist,
             members,
             shuffle: OnceCell::new(),
+            is_programme: OnceCell::new(),
             has_stale: !past.is_empty(),
             same_ages: playlist.selection.unchanged_during(time_ms),
             same_stale: past.into_iter().max().unwrap_or(0)..future.into_iter().min().unwrap_or(u64::MAX),
@@ -183,18 +216,27 @@ impl<'a> Lists<'a> {
         list
     }
 
-    /// The start of the playlist's slot or day, if it has times or restarts.
-    pub(super) fn period_start_ms(&self, name: &PlaylistName, time_ms: u64) -> Option<u64> {
-        self.periods.get(name)?.iter().rfind(|period| period.contains(&time_ms)).map(|period| period.start)
+    /// The playlist's slot or day, if it has times or restarts.
+    pub(super) fn period(&self, name: &PlaylistName, time_ms: u64) -> Option<&Range<u64>> {
+        self.periods.get(name)?.iter().rfind(|period| period.contains(&time_ms))
     }
 
     pub(super) fn is_due(&self, (name, playlist): NamedPlaylist<'_>, time_ms: u64) -> bool {
-        !playlist.has_times() || self.period_start_ms(name, time_ms).is_some()
+        !playlist.has_times() || self.period(name, time_ms).is_some()
+    }
+
+    /// A night belongs to the day on which it starts.
+    fn is_due_that_day(&self, list: NamedPlaylist<'_>, time_ms: u64) -> bool {
+        let day = day_ms(self.inputs.zone, local_time(self.inputs.zone, time_ms).date());
+        let is_of_day =
+            |it: &Range<u64>| day.contains(&it.start) || (it.end - it.start > DAY_MS && it.contains(&day.start));
+        self.is_due(list, time_ms) || self.periods.get(list.0).is_some_and(|periods| periods.iter().any(is_of_day))
     }
 
     fn may_play(&self, list: NamedPlaylist<'_>, time_ms: u64, leniency: Leniency) -> bool {
         match leniency {
             Leniency::None => self.is_due(list, time_ms),
+            Leniency::Hours => self.is_due_that_day(list, time_ms),
             Leniency::Slots => {
                 let date = local_time(self.inputs.zone, time_ms).date();
                 list.1.first_date.is_none_or(|first| first <= date) && list.1.last_date.is_none_or(|last| date <= last)
@@ -221,22 +263,37 @@ impl<'a> Lists<'a> {
             || self.library().steps(insert.1).any(|step| self.is_ready(step, time_ms, Leniency::None))
     }
 
-    fn due_music(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
+    fn due_music(&self, time_ms: u64, is_spent: &dyn Fn(NamedPlaylist<'a>) -> bool) -> Vec<NamedPlaylist<'a>> {
         let Inputs { library, name, mount, .. } = *self.inputs;
         let has_songs = |list| self.has_songs(list, time_ms, Leniency::None);
-        library.due_music(name, mount, |list| self.is_due(list, time_ms), has_songs)
+        library.due_music(name, mount, |list| self.is_due(list, time_ms) && !is_spent(list), has_songs)
     }
 
     /// The mount's music. It has no shares only if nothing can play.
     pub(super) fn music(&self, time_ms: u64) -> Music<'a> {
-        let due = self.due_music(time_ms);
-        for leniency in [Leniency::None, Leniency::Slots, Leniency::SlotsAndDates] {
-            let may_play = |list: NamedPlaylist<'_>| match leniency {
-                Leniency::None => due.iter().any(|(name, _)| *name == list.0),
-                _ => !list.1.is_insert() && self.may_play(list, time_ms, leniency),
-            };
+        self.music_without(time_ms, &|_| false)
+    }
+
+    /// Like [`Self::music`]. A programme that `is_spent`, or that is not due, plays only if the mount has no songs.
+    pub(super) fn music_without(&self, time_ms: u64, is_spent: &dyn Fn(NamedPlaylist<'a>) -> bool) -> Music<'a> {
+        let songs_first = Leniency::ALL[..3].iter().map(|leniency| (*leniency, true));
+        for (leniency, avoids_programmes) in songs_first.chain(Leniency::ALL.map(|leniency| (leniency, false))) {
             let mut shares = self.own.clone();
-            shares.retain(|Share { list, .. }| may_play(*list) && self.has_songs(*list, time_ms, leniency));
+            if leniency == Leniency::None {
+                let due = self.due_music(time_ms, &|list| avoids_programmes && is_spent(list));
+                shares.retain(|share| due.iter().any(|(name, _)| *name == share.list.0));
+            } else {
+                let is_avoided = |list| avoids_programmes && self.tracks(list, time_ms).is_programme();
+                shares.retain(|Share { list, .. }| {
+                    !list.1.is_insert() && self.may_play(*list, time_ms, leniency) && !is_avoided(*list)
+                });
+            }
+            shares.retain(|share| self.has_songs(share.list, time_ms, leniency));
+            if leniency == Leniency::Slots {
+                // No playlist is for this day, so those stand in that are the least special.
+                let most = shares.iter().map(|share| share.list.1.slots.len()).max();
+                shares.retain(|share| share.list.1.slots.is_empty() || Some(share.list.1.slots.len()) == most);
+            }
             if !shares.is_empty() {
                 return Music { shares, leniency };
             }
@@ -249,14 +306,23 @@ impl<'a> Lists<'a> {
     /// The music of a show. The show's times replace those of its playlist.
     pub(super) fn show_music(&self, name: &PlaylistName, time_ms: u64) -> Option<Music<'a>> {
         let list = self.inputs.library.playlist_for(name, self.inputs.name).and(self.get(name))?;
-        let mut levels = [Leniency::None, Leniency::Slots, Leniency::SlotsAndDates].into_iter();
-        let leniency = levels.find(|leniency| self.has_songs(list, time_ms, *leniency))?;
+        let leniency = Leniency::ALL.into_iter().find(|leniency| self.has_songs(list, time_ms, *leniency))?;
         Some(Music { shares: vec![Share { list, weight: 1 }], leniency })
     }
 
     /// The playlists from which listeners may request at a time.
-    pub(super) fn requestable(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
-        self.library().taking_requests(self.due_music(time_ms), |list| self.is_due(list, time_ms))
+    fn requestable(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
+        self.library().taking_requests(self.due_music(time_ms, &|_| false), |list| self.is_due(list, time_ms))
+    }
+
+    /// The playlist from which a request may play at a time. A request outlasts its daypart, but waits during an exclusive
+    /// one that takes none.
+    pub(super) fn granting(&self, request: &ListenerRequest, time_ms: u64) -> Option<NamedPlaylist<'a>> {
+        let mut lists = self.requestable(time_ms);
+        if !lists.is_empty() || !self.due_music(time_ms, &|_| false).iter().any(|(_, it)| it.exclusive) {
+            lists.extend(self.requestable(request.time_ms));
+        }
+        lists.into_iter().find(|list| self.tracks(*list, time_ms).members.iter().any(|(id, _)| *id == request.track))
     }
 
     /// The playlist whose settings apply to a track that people have added: the first one that has songs.

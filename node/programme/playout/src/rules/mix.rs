@@ -1,6 +1,6 @@
 //! Describes the input of one segment's encoder, and mixes it.
 
-use std::{fmt::Write, ops::Range};
+use std::{fmt::Write, ops::Range, time::Duration};
 
 use autoradio_machine::library::{AudioId, TrackId};
 use autoradio_placement::seeded_hash::hash;
@@ -9,6 +9,8 @@ use super::{Entry, OutputFormat, Programme, format::PIPE_OUTPUT};
 
 /// Resampling can raise a peak by about this much.
 const PEAK_MARGIN_CDB: i32 = 100;
+/// A cut in the middle of a sound fades for at least this long, so that it does not click.
+const FADE_MIN: Duration = Duration::from_millis(20);
 
 /// The part of one entry that a segment's encoder gets. An entry has another clip after each gap.
 #[derive(Clone, Debug)]
@@ -58,7 +60,10 @@ impl Mix {
         let place = |sample: u64| sample + pre_roll - frames.start * size;
         let clip = |entry: &Entry, part: Range<u64>, in_file: u64| {
             let (from, until) = (part.start.max(first), part.end.min(end));
-            let (elapsed, fade_start) = (from - entry.start, entry.length - entry.fade_out);
+            let fade_min = |is_cut: bool| if is_cut { format.samples(FADE_MIN).min(entry.length / 2) } else { 0 };
+            let fade_in = if entry.starts_at_full_level { 0 } else { entry.fade_in };
+            let fade_out = entry.fade_out.max(fade_min(entry.cuts.at_end));
+            let (elapsed, fade_start) = (from - entry.start, entry.length - fade_out);
             Clip {
                 audio: entry.audio(),
                 bytes: entry.bytes,
@@ -68,8 +73,8 @@ impl Mix {
                 skipped: in_file + from - part.start,
                 rest: part.end - until,
                 changes_format: entry.changes_format,
-                fade_in: if entry.starts_at_full_level { 0 } else { entry.fade_in },
-                fade_out: (entry.start + fade_start < until).then_some((fade_start, entry.fade_out)),
+                fade_in: fade_in.max(fade_min(entry.cuts.at_start)),
+                fade_out: (entry.start + fade_start < until).then_some((fade_start, fade_out)),
             }
         };
         let is_audible = |samples: &Range<u64>| samples.start < end && samples.end > first;
@@ -157,10 +162,10 @@ impl Clip {
     #[allow(clippy::cast_precision_loss, reason = "fades are far shorter than 2^24 samples")]
     fn gain(&self, place: u64) -> f32 {
         let at = place - self.place.start + self.elapsed;
+        let rising = if at < self.fade_in { at as f32 / self.fade_in as f32 } else { 1.0 };
         match self.fade_out {
-            Some((start, length)) if at >= start => 1.0 - (at - start) as f32 / length as f32,
-            _ if at < self.fade_in => at as f32 / self.fade_in as f32,
-            _ => 1.0,
+            Some((start, length)) if at >= start => rising.min(1.0 - (at - start) as f32 / length as f32),
+            _ => rising,
         }
     }
 

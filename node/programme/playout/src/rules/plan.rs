@@ -14,11 +14,14 @@ use autoradio_machine::{
     Mount, MountName,
     library::{Library, QueueEdits, TrackId},
 };
+use autoradio_placement::seeded_hash::mix;
 use jiff::tz::TimeZone;
 
 pub(crate) use self::preview::preview;
 use self::shows::Opening;
-use super::{Agenda, Entry, Mix, OutputFormat, Pace, Programme, Segment, lists::Lists, pace::FIRST_SEGMENT};
+use super::{
+    Agenda, Entry, Mix, OutputFormat, Pace, Programme, Segment, lists::Lists, pace::FIRST_SEGMENT, programme::Placement,
+};
 
 const DEFAULT_KBIT_PER_S: u32 = 128;
 /// The programme reaches this many segments and this much time ahead. It then outlasts slow encoders and short outages
@@ -37,6 +40,8 @@ const SKIP_FADE: Duration = Duration::from_secs(1);
 const REPLAY_MAX: Duration = Duration::from_secs(5);
 /// Silence replaces a track that would have to end within this time, because a pause is less noticeable than a fragment.
 const FRAGMENT_MAX: Duration = Duration::from_secs(3);
+/// A run-up covers the times before an insert at which playout returns with it, and the pause after a source.
+const RUN_UP: Duration = Duration::from_secs(20);
 /// How many entries a forecast has after the requests.
 const FORECAST_ENTRIES: usize = 10;
 /// The playlists' times are known for this long before the present, and after the time that is planned.
@@ -141,6 +146,11 @@ impl<'a> Planner<'a> {
         if !is_fresh {
             planner.forget_the_past();
             planner.release_the_future();
+        }
+        if is_anchored && !is_on_air && situation.is_interrupted {
+            // The first entry may have been chosen before a show came near, and now passes off air.
+            let Programme { base, entries, .. } = &mut planner.programme;
+            entries.iter_mut().for_each(|entry| entry.after.return_requests(base));
         }
         planner
     }
@@ -250,6 +260,15 @@ impl<'a> Planner<'a> {
         let is_padded = last.is_none_or(|last| last.ending() < encoded);
         let from = last.map_or(0, Entry::end).max(if is_padded { encoded } else { 0 });
         let mut entry = self.entry_from(from, !is_padded)?;
+        if last.is_none()
+            && !self.situation.is_on_air
+            && programme.anchor_ms.is_none()
+            && let Some(run_up) = entry.due_ms.and_then(|due_ms| self.run_up(from, due_ms))
+        {
+            entry.start = run_up.end();
+            self.programme.entries.extend([run_up, entry]);
+            return Some(());
+        }
         let cue = entry.end();
         // Without an entry at the cue, playout would leave the air before its show has ended.
         if entry.placement.full_length.is_some()
@@ -266,6 +285,19 @@ impl<'a> Planner<'a> {
         }
         self.programme.entries.push(entry);
         Some(())
+    }
+
+    /// The beginning of the next song, which stays the next one.
+    fn run_up(&self, start: u64, due_ms: u64) -> Option<Entry> {
+        let placement = Placement { run_up_to_ms: Some(due_ms), ..Placement::default() };
+        let song = self.entry(Opening { start, may_overlap: false, wanted: None, placement })?;
+        let format = self.programme.format;
+        // The insert then begins with a frame, so a late return plays nothing of the song.
+        let end = (start + song.length.min(format.samples(RUN_UP))) / format.frame_samples() * format.frame_samples();
+        let length = end.checked_sub(start).filter(|length| *length > 0)?;
+        let (fade_out, after) = (format.samples(shows::FADE.1).min(length), self.programme.base.clone());
+        let id = mix(song.id ^ due_ms) >> 32;
+        Some(Entry { id, length, fade_out, overlap_max: 0, segue: None, is_cut: true, after, ..song })
     }
 
     /// The first entry that can start at this sample or later, with the length that the schedule leaves it.

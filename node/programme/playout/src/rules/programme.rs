@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     OutputFormat,
-    joint::{Gap, Segue},
+    joint::{Cuts, Gap, Segue},
     repeats::Rule,
     rotation::Rotation,
 };
@@ -48,6 +48,10 @@ pub(crate) struct Placement {
     pub full_length: Option<u64>,
     /// The titles within a repeat, each with its first sample in the file.
     pub chapters: Vec<(u64, Title)>,
+    /// The time of the insert after this entry, if the entry is a *run-up*: a song's beginning that waits off air. When a
+    /// source ends, playout enters it so far that the insert starts on the second.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run_up_to_ms: Option<u64>,
 }
 
 impl Placement {
@@ -104,6 +108,8 @@ pub(crate) struct Entry {
     /// The silences that are left out after that, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
+    #[serde(default, skip_serializing_if = "Cuts::is_empty")]
+    pub cuts: Cuts,
     /// The overlap with the entry before.
     pub fade_in: u64,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -244,6 +250,15 @@ impl Programme {
     pub(crate) fn due_at(&self, frame: u64) -> Option<&Entry> {
         let size = self.format.frame_samples();
         self.entries.iter().rfind(|it| (it.start - it.placement.pause) / size <= frame && frame * size < it.end())
+    }
+
+    /// The frame with which playout returns at `time_ms`, if it would otherwise return with `frame`.
+    pub(crate) fn frame_on_return(&self, frame: u64, time_ms: u64) -> u64 {
+        let entered = self.due_at(frame).and_then(|entry| {
+            let left = Duration::from_millis(entry.placement.run_up_to_ms?.saturating_sub(time_ms));
+            Some(entry.end().saturating_sub(self.format.samples(left)) / self.format.frame_samples())
+        });
+        entered.map_or(frame, |entered| entered.max(frame))
     }
 
     /// The placement that decides a frame's show. A wait belongs to the entry before it.

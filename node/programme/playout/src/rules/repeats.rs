@@ -62,6 +62,17 @@ pub(super) fn memory_ms(playlist: &Playlist, has_times: bool) -> u32 {
     (if has_times { longest_ms } else { 0 }).max(if playlist.us_limits { US_PERIOD_MS } else { 0 })
 }
 
+/// Whether a request for `track` would exceed the US limits. `others` are the recent and the waiting tracks, each with the
+/// time since it began.
+#[must_use]
+pub fn exceeds_us_limits<'a>(track: &Track, others: impl Iterator<Item = (&'a Track, u64)>) -> bool {
+    let own = Names::of(track);
+    let recent: Vec<_> = others.filter(|(_, age_ms)| *age_ms < US_PERIOD_MS.into()).map(|it| Names::of(it.0)).collect();
+    let count = |matches: &dyn Fn(&&Names) -> bool| recent.iter().filter(matches).count();
+    own.artists.iter().any(|artist| count(&|it| it.artists.contains(artist)) >= US_ARTIST_MAX.0)
+        || (own.album.is_some() && count(&|it| it.album == own.album) >= US_ALBUM_MAX.0)
+}
+
 /// The last play of a track.
 pub(super) struct Play {
     pub id: TrackId,

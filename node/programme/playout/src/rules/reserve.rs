@@ -92,7 +92,7 @@ impl Selection<'_> {
     /// Jingles and shows belong to their times.
     fn admits(&self, entry: &Entry) -> bool {
         let is_music = match entry.placement.content {
-            None => !entry.is_jingle,
+            None => !entry.is_jingle && entry.placement.run_up_to_ms.is_none(),
             Some(Content::Playlist(_)) => self.includes_shows && !entry.is_jingle,
             Some(Content::File(_)) => false,
         };

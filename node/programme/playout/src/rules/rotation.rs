@@ -5,9 +5,9 @@ mod cursor;
 mod inserts;
 mod songs;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
-use autoradio_machine::library::{Library, NamedPlaylist, PlaylistName, QueueEdits, Track, TrackId};
+use autoradio_machine::library::{Library, NamedPlaylist, Playlist, PlaylistName, QueueEdits, Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ use super::{
     lists::Lists,
     programme::Origin,
     repeats::{Play, Rule, Rules},
-    shuffle::Names,
+    shuffle::{Names, length_ms},
 };
 
 /// How many tracks the repeat rules remember. This is more than a day of songs.
@@ -43,7 +43,14 @@ pub(super) struct Circumstances<'a, 'b> {
     pub takes_requests: bool,
 }
 
-impl Circumstances<'_, '_> {
+impl<'a> Circumstances<'a, '_> {
+    /// The slot or the show in which a playlist plays now, if it has recorded programmes.
+    fn programme_time(&self, list: NamedPlaylist<'a>) -> Option<Range<u64>> {
+        let of_show = self.show.filter(|show| show.playlist.as_ref() == Some(list.0)).map(|show| &show.period);
+        let time = of_show.or(self.lists.period(list.0, self.start_ms).filter(|_| !list.1.slots.is_empty()))?;
+        self.lists.tracks(list, self.start_ms).is_programme().then(|| time.clone())
+    }
+
     fn has_inserts(&self) -> bool {
         self.show.is_none_or(|show| show.has_inserts)
     }
@@ -147,6 +154,19 @@ impl Rotation {
         Some(pick)
     }
 
+    /// The next song of the playlists, without the inserts before it.
+    pub(super) fn next_song<'a>(&mut self, circumstances: &Circumstances<'a, '_>) -> Option<Pick<'a>> {
+        let songs = self.plays(circumstances.lists.library(), true);
+        let picks = std::iter::from_fn(|| self.rotate(circumstances, &songs));
+        picks.take(Playlist::STEPS_MAX).find(|pick| !pick.is_insert)
+    }
+
+    /// Lets the added tracks and the requests wait that were taken since `earlier`, because nobody hears them.
+    pub(super) fn return_requests(&mut self, earlier: &Self) {
+        self.request = earlier.request;
+        self.granted.clone_from(&earlier.granted);
+    }
+
     /// The order of precedence of everything that can play.
     fn choose<'a>(&mut self, circumstances: &Circumstances<'a, '_>, songs: &[Play]) -> Option<Pick<'a>> {
         let mut is_deferring = false;
@@ -210,7 +230,8 @@ impl Rotation {
     fn playing_cursor(&mut self, (name, playlist): NamedPlaylist<'_>, at: &Circumstances<'_, '_>) -> &mut Cursor {
         let cursor = self.cursor(name);
         let of_show = at.show.filter(|show| show.playlist.as_ref() == Some(name)).map(|show| show.period.start);
-        if let Some(period_ms) = of_show.or(at.lists.period_start_ms(name, at.start_ms)).filter(|_| playlist.restart) {
+        let of_slot = at.lists.period(name, at.start_ms).map(|period| period.start);
+        if let Some(period_ms) = of_show.or(of_slot).filter(|_| playlist.restart) {
             cursor.restart_in(period_ms);
         }
         cursor
@@ -229,6 +250,9 @@ impl Rotation {
         let awkward_ms = if list.1.shuffle { self.awkward_lengths_ms(circumstances) } else { 0..0 };
         let cursor = self.playing_cursor(list, circumstances);
         let (id, track) = *tracks.members.get(cursor.take(&tracks, plays, stretch, &awkward_ms)?)?;
+        if let Some(time) = circumstances.programme_time(list) {
+            cursor.note_aired(&time, length_ms(track));
+        }
         let entry_id = mix(hash(list.0.as_str()) ^ mix(cursor.turn) ^ id.0) >> 32;
         Some(Pick {
             list: Some(list),

@@ -59,7 +59,7 @@ impl Succession<'_> {
     fn is_enough(&self, part: &Programme) -> bool {
         let (installed, end) = (self.installed, part.end().max(self.position));
         if let Some(frames) = self.start_frames.filter(|_| part.anchor_ms.is_none()) {
-            return end > self.position + frames;
+            return end > part.frame_on_return(self.position, u64::MAX) + frames;
         }
         let is_known = |entry: &Entry| {
             installed.entries.iter().any(|it| (it.id, it.start) == (entry.id, entry.start) && it.length >= entry.length)

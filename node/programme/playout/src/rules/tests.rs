@@ -4,6 +4,7 @@ mod dayparts;
 mod inserts;
 mod lateness;
 mod preview;
+mod properties;
 mod real_music_tests;
 mod repeats;
 mod requests;
@@ -146,6 +147,19 @@ impl Station {
             self.played
                 .extend(self.programme.entries.iter().filter(|it| Some(it.start) > after && it.start < now).cloned());
         }
+    }
+
+    /// Waits off air, and starts as a player does.
+    fn return_from_source(&mut self) {
+        self.plan_with(|it| (it.is_on_air, it.is_interrupted) = (false, true));
+        let first = self.programme.frame_on_return(self.position, self.situation().due_ms);
+        self.start_ms -= self.ms(first) - self.ms(self.position);
+        self.position = first;
+    }
+
+    /// The time of an entry that has begun since playout last returned.
+    fn time_ms(&self, entry: &Entry) -> u64 {
+        self.start_ms + self.programme.format.ms(entry.start)
     }
 
     /// The seconds at which the tracks from `first` on have started, with the tracks.

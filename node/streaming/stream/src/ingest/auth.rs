@@ -144,7 +144,7 @@ impl Ingest {
             Credentials::User { user, password } => (Some(user.as_str()), password),
             Credentials::Password(password) => (None, password),
             Credentials::GenericUser { user, password } => {
-                ((*user == mount.username || mount.djs.contains_key(user)).then_some(user.as_str()), password)
+                ((*user == mount.username || mount.dj_for_login(user).is_some()).then_some(user.as_str()), password)
             }
         };
         self.context().metrics.rejections.record_credentials(name.as_str(), from, tried_user(mount, credentials));

@@ -24,7 +24,7 @@ pub(super) struct Reading<'a> {
 /// and a separator, the first interpretation splits it there. The last interpretation uses the whole password, so a
 /// password may contain separators.
 pub(super) fn readings<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'a str) -> Vec<Reading<'a>> {
-    let is_account = |name: &str| name == mount.username || mount.djs.contains_key(name);
+    let is_account = |name: &str| name == mount.username || mount.dj_for_login(name).is_some();
     // Prefer the longest name, because a name may contain a comma.
     let split = password.rmatch_indices(SEPARATORS).map(|(at, _)| at).find(|at| is_account(&password[..*at]));
     let named = split.map(|at| reading(mount, Some(&password[..at]), &password[at + 1..]));
@@ -43,8 +43,8 @@ pub(super) fn unnamed_djs<'a>(
 }
 
 fn reading<'a>(mount: &'a Mount, user: Option<&'a str>, password: &'a str) -> Reading<'a> {
-    match user.and_then(|user| mount.djs.get(user)) {
-        Some(dj) => Reading { account: user, hash: &dj.password_hash, password, is_user_valid: true },
+    match user.and_then(|user| mount.dj_for_login(user)) {
+        Some((name, dj)) => Reading { account: Some(name), hash: &dj.password_hash, password, is_user_valid: true },
         None => {
             let is_user_valid = user.is_none_or(|user| user.as_bytes().ct_eq(mount.username.as_bytes()).into());
             Reading { account: user.map(|_| ""), hash: &mount.password_hash, password, is_user_valid }
@@ -71,6 +71,8 @@ mod tests {
             (Some("source"), "a", ""),
             (Some("anna"), "anna:a", "anna=a anna=anna:a"),
             (None, "anna,ben,a", "anna,ben=a own=anna,ben,a"),
+            (Some("ANNA"), "a", "anna=a"),
+            (None, "Anna:a", "anna=a own=Anna:a"),
             (None, "é:", "own=é:"),
         ] {
             let valid = readings(&mount, user, password).into_iter().filter(|reading| reading.is_user_valid);

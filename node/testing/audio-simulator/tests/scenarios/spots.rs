@@ -120,8 +120,13 @@ fn run_with_source_until(end_s: u64, start: Start) {
 }
 
 #[test]
-fn spot_follows_a_source_that_ends_just_before_it() {
-    run_with_source_until(56, Start::AfterSource(56));
+fn spot_is_on_time_after_a_source_that_ends_just_before_it() {
+    run_with_source_until(54, Start::OnTime);
+}
+
+#[test]
+fn spot_follows_a_source_that_ends_just_after_its_time() {
+    run_with_source_until(64, Start::AfterSource(64));
 }
 
 #[test]

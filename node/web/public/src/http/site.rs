@@ -109,7 +109,7 @@ pub(super) struct AllStations {
     pub(super) bodies: BodyCache<String>,
 }
 
-/// The schedules that clients have requested. They last until a mount, the time zone or the day changes.
+/// The schedules that clients have requested. They last until a mount, a playlist, the time zone or the day changes.
 #[derive(Debug, Default)]
 pub(super) struct Schedules {
     by_station: Mutex<BTreeMap<u32, Arc<Schedule>>>,
@@ -149,7 +149,8 @@ impl Snapshot {
     pub(super) fn schedule(&self, station: &Station) -> Option<Arc<Schedule>> {
         locked(&self.schedules.by_station, |cached| cached.get(&station.id).cloned()).or_else(|| {
             let mount = self.view.catalog.mounts.get(&station.source)?.clone();
-            let schedule = Arc::new(Schedule::of(mount, self.zone()?, self.now_ms));
+            let dayparts = crate::rules::schedule::dayparts(&self.view.catalog.library, &station.source, &mount);
+            let schedule = Arc::new(Schedule::of(mount, dayparts, self.zone()?, self.now_ms));
             locked(&self.schedules.by_station, |cached| cached.insert(station.id, schedule.clone()));
             Some(schedule)
         })
@@ -232,7 +233,9 @@ impl Site {
                 old.view.catalog.mounts.ptr_eq(&catalog.mounts) && old.view.settings.main_mount == *main_mount
             });
             let same_times = unchanged.as_ref().filter(|old| {
-                old.view.settings.zone() == view.settings.zone() && old.now_ms / DAY_MS == now_ms / DAY_MS
+                old.view.catalog.library.playlists.ptr_eq(&catalog.library.playlists)
+                    && old.view.settings.zone() == view.settings.zone()
+                    && old.now_ms / DAY_MS == now_ms / DAY_MS
             });
             let schedules = same_times.map_or_else(Arc::default, |old| old.schedules.clone());
             let stations = unchanged

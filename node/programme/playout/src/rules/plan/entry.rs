@@ -46,9 +46,11 @@ impl<'a> Planner<'a> {
             let handover_ms = self.inputs.agenda.handovers_ms.iter().copied().filter(|ms| *ms > now_ms).min();
             (now_ms, Timing::Waiting { handover_ms })
         };
+        let is_run_up = opening.placement.run_up_to_ms.is_some();
         // Nobody would hear a request while the programme follows the clock off air.
-        let takes_requests = show.is_none() && (is_on_air || !is_anchored);
-        after.next(&Circumstances { lists: &self.lists, edits: &self.edits, start_ms, timing, show, takes_requests })
+        let takes_requests = show.is_none() && (is_on_air || !is_anchored) && !is_run_up;
+        let at = Circumstances { lists: &self.lists, edits: &self.edits, start_ms, timing, show, takes_requests };
+        if is_run_up { after.next_song(&at) } else { after.next(&at) }
     }
 
     /// `None` leaves the audio as it is.
@@ -91,7 +93,7 @@ impl<'a> Planner<'a> {
             after.advance(format.ms(extent.length - extent.overlap_max));
             extent
         };
-        let Extent { offset, length, gaps, overlap_max, segue } = extent;
+        let Extent { offset, length, gaps, cuts, overlap_max, segue } = extent;
         let mut entry = Entry {
             id: entry_id,
             track: id,
@@ -109,6 +111,7 @@ impl<'a> Planner<'a> {
             length,
             offset,
             gaps,
+            cuts,
             fade_in: 0,
             starts_at_full_level: false,
             fade_out: segue.filter(|segue| segue.fades).map_or(0, |segue| segue.tail),

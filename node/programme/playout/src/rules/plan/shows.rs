@@ -15,7 +15,7 @@ use crate::rules::{
 };
 
 /// The range of the fade with which a track makes way for a show.
-const FADE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(2));
+pub(super) const FADE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(2));
 /// The silence after that fade if a source is waiting. The source takes over during it.
 const HANDOVER_PAUSE: Duration = Duration::from_millis(600);
 /// No track starts within this time before a show.

@@ -15,6 +15,14 @@ use crate::rules::{
 /// passed over are remembered.
 const CANDIDATES_MAX: usize = 64;
 
+/// What a playlist of recorded programmes has played in one slot or show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Aired {
+    start_ms: u64,
+    pub tracks: usize,
+    pub length_ms: u64,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Cursor {
@@ -40,9 +48,20 @@ pub(super) struct Cursor {
     /// The tracks that were moved in the queue, and have played before the playlist reached them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     early: Vec<TrackId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    aired: Option<Aired>,
 }
 
 impl Cursor {
+    pub(super) fn aired_in(&self, time: &Range<u64>) -> Option<Aired> {
+        self.aired.filter(|aired| aired.start_ms == time.start)
+    }
+
+    pub(super) fn note_aired(&mut self, time: &Range<u64>, length_ms: u64) {
+        let (tracks, earlier_ms) = self.aired_in(time).map_or((0, 0), |aired| (aired.tracks, aired.length_ms));
+        self.aired = Some(Aired { start_ms: time.start, tracks: tracks + 1, length_ms: earlier_ms + length_ms });
+    }
+
     /// Returns to the first track or step, unless the playlist has played in this period.
     pub(super) fn restart_in(&mut self, period_ms: u64) {
         if std::mem::replace(&mut self.period_ms, period_ms) != period_ms {

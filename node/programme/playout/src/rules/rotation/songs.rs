@@ -1,13 +1,19 @@
 //! Chooses songs: those that people have added or requested, and those of the playlists and clocks that are due.
 
+use std::cell::LazyCell;
+
 use autoradio_machine::library::{ListenerRequest, NamedPlaylist};
 
 use super::{Circumstances, Pick, Rotation, inserts::Start, listener_request_entry_id, request_entry_id};
 use crate::rules::{
     lists::{Leniency, Music},
     programme::Origin,
-    repeats::{Play, Rules},
+    repeats::{Play, Rule, Rules},
+    shuffle::length_ms,
 };
+
+/// A request waits for at most this long for the distances between tracks, artists and albums. It is the default for artists.
+const REQUEST_WAIT_MS: u64 = 30 * 60_000;
 
 impl Rotation {
     /// The next added track, if it is one that was moved in the queue, or one that was not.
@@ -35,12 +41,18 @@ impl Rotation {
         stretch: usize,
     ) -> Option<Pick<'a>> {
         self.added(circumstances, true)
-            .or_else(|| self.requested(circumstances, songs))
+            .or_else(|| self.requested(list, circumstances, songs, stretch))
             .or_else(|| self.take(list, circumstances, songs, stretch))
     }
 
-    /// The oldest request of a listener that keeps the repeat rules of its playlist.
-    fn requested<'a>(&mut self, circumstances: &Circumstances<'a, '_>, plays: &[Play]) -> Option<Pick<'a>> {
+    /// The oldest request of a listener that may play instead of the next song of `list`.
+    fn requested<'a>(
+        &mut self,
+        list: NamedPlaylist<'a>,
+        circumstances: &Circumstances<'a, '_>,
+        plays: &[Play],
+        stretch: usize,
+    ) -> Option<Pick<'a>> {
         let Circumstances { lists, edits, start_ms, takes_requests, .. } = *circumstances;
         let is_waiting = |request: &&ListenerRequest| {
             takes_requests
@@ -48,26 +60,43 @@ impl Rotation {
                 && start_ms < request.time_ms + ListenerRequest::TIMEOUT_MS
                 && !lists.members.is_insert(request.track)
         };
-        let requestable = lists.requestable(start_ms);
-        let (request, track, list) = edits.listener_requests.iter().filter(is_waiting).find_map(|request| {
-            let track = lists.track(request.track, start_ms)?;
-            let has_it = |list: &_| lists.tracks(*list, start_ms).members.iter().any(|(id, _)| *id == request.track);
-            let list = requestable.iter().copied().find(has_it)?;
-            let broken = Rules { playlist: list.1, plays }.broken_by(request.track, track, true);
-            broken.is_empty().then_some((request, track, list))
+        let instead = LazyCell::new(|| self.clone().take(list, circumstances, plays, stretch));
+        let (request, track, own) = edits.listener_requests.iter().filter(is_waiting).find_map(|request| {
+            let (track, own) = (lists.track(request.track, start_ms)?, lists.granting(request, start_ms)?);
+            let rules = Rules { playlist: own.1, plays };
+            let is_overdue = start_ms >= request.time_ms + REQUEST_WAIT_MS;
+            let is_relaxed = |rule: Rule| {
+                (is_overdue && rule != Rule::UsLimits)
+                    || instead.as_ref().is_some_and(|it| rules.broken_by(it.id, it.track, true).contains(&rule))
+            };
+            rules.broken_by(request.track, track, true).into_iter().all(is_relaxed).then_some((request, track, own))
         })?;
         self.granted.push(request.time_ms);
         let entry_id = listener_request_entry_id(request.time_ms);
-        Some(Pick { list: Some(list), ..Pick::new(Origin::Request, entry_id, request.track, track) })
+        Some(Pick { list: Some(own), ..Pick::new(Origin::Request, entry_id, request.track, track) })
+    }
+
+    /// Whether a playlist of recorded programmes has played all that fits into its present slot or show.
+    fn is_spent<'a>(&self, list: NamedPlaylist<'a>, at: &Circumstances<'a, '_>) -> bool {
+        let aired = at.programme_time(list).and_then(|time| Some((self.cursors.get(list.0)?.aired_in(&time)?, time)));
+        let Some((aired, time)) = aired else { return false };
+        let mostly_fits = |next: Pick<'_>| aired.length_ms + length_ms(next.track) / 2 < time.end - time.start;
+        aired.tracks >= at.lists.tracks(list, at.start_ms).members.len()
+            || !self.clone().take(list, at, &self.plays(at.lists.library(), true), 1).is_some_and(mostly_fits)
+    }
+
+    /// The show's playlist, or else the mount's music.
+    fn music<'a>(&self, at: &Circumstances<'a, '_>) -> Option<Music<'a>> {
+        let of_mount = || at.lists.music_without(at.start_ms, &|list| self.is_spent(list, at));
+        let Some(name) = at.show.and_then(|show| show.playlist.as_ref()) else { return Some(of_mount()) };
+        let of_show = at.lists.show_music(name, at.start_ms)?;
+        let rest = of_show.shares.iter().all(|share| self.is_spent(share.list, at)).then(of_mount);
+        Some(rest.filter(|rest| rest.shares.iter().any(|share| !share.list.1.is_insert())).unwrap_or(of_show))
     }
 
     /// The next track of the show's playlist, or of the playlists that are due. Those take turns by their weights.
     pub(super) fn rotate<'a>(&mut self, circumstances: &Circumstances<'a, '_>, songs: &[Play]) -> Option<Pick<'a>> {
-        let Circumstances { lists, start_ms, show, .. } = *circumstances;
-        let Music { shares, leniency } = match show.and_then(|show| show.playlist.as_ref()) {
-            Some(name) => lists.show_music(name, start_ms)?,
-            None => lists.music(start_ms),
-        };
+        let Music { shares, leniency } = self.music(circumstances)?;
         for share in &shares {
             self.cursor(share.list.0).credit += i64::from(share.weight);
         }
@@ -78,7 +107,7 @@ impl Rotation {
         if !list.1.clock.is_empty() {
             self.clock_step(list, leniency, circumstances, songs, stretch)
         } else if list.1.is_insert() {
-            self.take(list, circumstances, &self.plays(lists.library(), false), stretch)
+            self.take(list, circumstances, &self.plays(circumstances.lists.library(), false), stretch)
         } else {
             self.song(list, circumstances, songs, stretch)
         }

@@ -39,6 +39,47 @@ fn gap_between_dayparts_has_music_but_none_that_is_out_of_date() {
 }
 
 #[test]
+fn gap_has_the_music_of_its_own_day() {
+    for (own, expected) in [("Mon 12:00-18:00", 0), ("Tue-Sat 12:00-18:00", 0), ("Tue 12:00-18:00", 1)] {
+        let mut station = station(Playlist { slots: slots("Sun 06:00-02:00"), ..plain() });
+        station.define("songs", Playlist { slots: slots(own), ..plain() });
+        station.play(190, 10);
+        assert_eq!(station.order().iter().filter(|id| **id >= 10).count(), expected, "{own}");
+    }
+}
+
+#[test]
+fn recorded_programme_plays_once_in_its_time() {
+    let hour = Playlist { slots: slots("daily 05:00-06:00"), exclusive: true, ..plain() };
+    for (minutes, expected) in [
+        (&[55][..], &[10, 10][..]),
+        (&[20], &[10, 10]),
+        (&[50, 50, 50], &[10, 11]),
+        (&[19, 19, 19], &[10, 11, 12, 10, 11, 12]),
+        (&[1, 45, 1], &[10, 11, 12, 10, 11, 12]),
+    ] {
+        let mut station = Station::songs(9, 9, 200_000, plain());
+        (10..).zip(minutes).for_each(|(id, minutes)| station.add("talk", id..id + 1, 1, minutes * 60_000));
+        let mut station = station.with("talk", hour.clone());
+        station.play(26 * 3_600, 50);
+        assert_eq!(Vec::from_iter(station.starts_of(10).into_iter().map(|(_, id)| id)), expected, "{minutes:?}");
+    }
+}
+
+#[test]
+fn music_fills_a_show_after_its_programme_and_a_lone_programme_loops() {
+    let mut station = Station::songs(9, 9, 200_000, plain());
+    station.add("talk", 10..11, 1, 900_000);
+    station.define("talk", plain());
+    station.agenda.parts = vec![agenda::Part { playlist: "talk".parse().ok(), ..shows::part(100..1_500) }];
+    station.play(1_450, 10);
+    assert_eq!(station.order(), [0, 10, 1, 2, 3]);
+    let mut lone = Station::songs(1, 1, 900_000, Playlist { slots: slots("Mon 04:00-06:00"), ..plain() });
+    lone.play(2_000, 50);
+    assert_eq!(lone.order(), [0, 0, 0]);
+}
+
+#[test]
 fn edit_applies_at_the_next_song_and_keeps_the_rotation() {
     let mut station = station(Playlist { slots: slots("Tue 10:00-11:00"), ..plain() });
     station.play(250, 10);

@@ -196,16 +196,18 @@ fn track_that_is_replaced_during_its_show_does_not_continue() {
 }
 
 #[test]
-fn news_comes_first_when_a_dj_ends_at_about_its_time() {
+fn news_is_on_time_whenever_a_dj_ends_before_it_and_comes_first_just_after() {
     // The news is ordered for second 1,800.
-    for (end_s, expected) in [(1_788, [1, 20]), (1_792, [20, 1]), (1_803, [20, 1]), (1_850, [20, 1]), (1_870, [1, 2])] {
+    for end_s in (1_770..1_880).step_by(3) {
         let mut station = station(200).with("a", on_time(&[0]));
         station.play(100, 5);
         station.start_ms += (end_s - 100) * 1_000;
-        station.plan_with(|it| (it.is_on_air, it.is_interrupted) = (false, true));
-        station.play(300, 5);
-        assert_eq!(station.order()[1..3], expected, "at {end_s} s");
-        assert_eq!(station.starts_of(20).len(), usize::from(expected.contains(&20)), "at {end_s} s");
+        station.return_from_source();
+        station.play(300, 1);
+        let news = station.played.iter().filter(|entry| entry.is_jingle);
+        let starts_s = Vec::from_iter(news.map(|it| (station.time_ms(it) - START_MS + 500) / 1_000));
+        assert_eq!(starts_s, Vec::from_iter((end_s <= 1_860).then_some(end_s.max(1_800))), "at {end_s} s");
+        assert!(station.played.iter().any(|it| it.track.0 == 1 && !it.is_cut), "a song is lost at {end_s} s");
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
 use crate::rules::agenda::Part;
 
 impl Station {
-    fn preview(&self, day: &std::ops::Range<u64>) -> (Vec<ProgrammeEntry>, Vec<ProgrammeProblem>) {
+    pub(super) fn preview(&self, day: &std::ops::Range<u64>) -> (Vec<ProgrammeEntry>, Vec<ProgrammeProblem>) {
         self.with_inputs(|inputs| preview(&self.programme, inputs, self.situation(), day))
     }
 }

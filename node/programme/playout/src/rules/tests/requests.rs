@@ -25,6 +25,43 @@ fn request_waits_for_the_artist_rule_and_plays_once() {
 }
 
 #[test]
+fn request_is_held_to_no_stricter_rule_than_the_rotation() {
+    let mut station = Station::songs(40, 1, 200_000, Playlist { requests: true, ..shuffled(1) });
+    station.play(50, 10);
+    let wanted = (station.order()[0] + 1) % 40;
+    request(&mut station, &[wanted]);
+    station.play(200, 10);
+    assert_eq!((station.order()[1], station.played[1].kind()), (wanted, "request"));
+}
+
+#[test]
+fn request_outlasts_its_daypart() {
+    let mut station = station(false);
+    station.add("early", 10..19, 9, 100_000);
+    let daypart = Playlist { slots: slots("Mon 04:00-04:31"), exclusive: true, requests: true, ..plain() };
+    let mut station = station.with("early", daypart);
+    station.play(50, 10);
+    request(&mut station, &[15]);
+    station.play(200, 10);
+    assert_eq!(station.order(), [10, 15, 0]);
+}
+
+#[test]
+fn request_that_waits_off_air_is_not_used_up_before_a_show() {
+    let mut station = station(true);
+    request(&mut station, &[8]);
+    let off_air = |it: &mut Situation| (it.is_on_air, it.is_interrupted) = (false, true);
+    station.plan_with(off_air);
+    station.agenda.parts = vec![shows::with_file(shows::part(170..300), 60)];
+    for _ in 0..17 {
+        station.plan_with(off_air);
+        station.position += station.programme.format.frames(Duration::from_secs(10));
+    }
+    station.play(200, 10);
+    assert!(station.order().ends_with(&[shows::FILE, 8, 1]), "{:?}", station.order());
+}
+
+#[test]
 fn requests_need_a_playlist_that_allows_them() {
     for (allows, id) in [(false, 7), (true, 30)] {
         let mut station = station(allows);

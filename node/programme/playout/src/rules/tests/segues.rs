@@ -92,9 +92,29 @@ fn changes_reach_the_next_track() {
     assert!(station.programme.segments[0] == before[0] && station.programme.segments[1].id != before[1].id);
     station.track(1).cues =
         Cues { start_us: Some(2_000_000), end_us: Some(12_000_000), segue_us: None, gain_cdb: Some(250) };
-    assert_eq!(station.joints::<2>()[1], [20_000, 10_000, 0, 20]);
+    assert_eq!(station.joints::<2>()[1], [20_000, 10_000, 0, 0]);
     let next = &station.programme.entries[1];
     assert_eq!((next.added_ms, next.offset, next.gain_cdb), (7, 88_200, Some(-350)));
+}
+
+#[test]
+fn every_cut_in_the_sound_fades_and_nothing_else_does() {
+    let ones = 1.0_f32.to_le_bytes().repeat(2 * 30 * 44_100);
+    for (crossfade_ms, is_cued) in [(None, true), (Some(0), true), (Some(5), true), (Some(0), false)] {
+        let mut station =
+            Station::songs(3, 3, 8_000, Playlist { crossfade_ms, ..Playlist::default() }).with_tails(&[0; 3]);
+        if is_cued {
+            station.track(1).cues = Cues { start_us: Some(2_000_000), end_us: Some(6_000_000), ..Cues::default() };
+        }
+        station.plan_with(|_| {});
+        let mix = Mix::new(&station.programme, 0..800, 128, &|_| true);
+        let clip = mix.clips.iter().find(|clip| clip.audio.track.0 == 1).unwrap();
+        let mut gains = vec![0.0; 2 * (clip.place.end - clip.place.start) as usize];
+        clip.add(&mut gains, clip.place.start, &ones, 2);
+        let steps =
+            [&[0.0], &gains[..], &[0.0]].concat().windows(2).map(|two| (two[1] - two[0]).abs()).fold(0.0, f32::max);
+        assert_eq!(steps < 0.002, is_cued, "{crossfade_ms:?}: {steps}");
+    }
 }
 
 #[test]

@@ -33,6 +33,8 @@ pub(crate) enum Refusal {
     PlayingNow,
     #[error("This song was played too recently. It can be requested again in {} min.", minutes(*.wait_ms))]
     PlayedRecently { wait_ms: u64 },
+    #[error("The station's licence allows no more songs of this artist or album for now. Choose another song.")]
+    PlayedOften,
     #[error("A song was requested from your address a moment ago. Try again in {} min.", minutes(*.wait_ms))]
     TooSoon { wait_ms: u64 },
     #[error("{WAITING_PER_LISTENER_MAX} requests from your address are waiting. Try again when one has played.")]
@@ -62,6 +64,7 @@ impl Refusal {
             Self::AlreadyRequested => (409, "AlreadyRequested"),
             Self::PlayingNow => (409, "PlayingNow"),
             Self::PlayedRecently { .. } => (409, "PlayedRecently"),
+            Self::PlayedOften => (409, "PlayedOften"),
             Self::TooSoon { .. } => (429, "TooSoon"),
             Self::TooManyOwn => (429, "TooManyOwn"),
             Self::ListFull => (429, "ListFull"),

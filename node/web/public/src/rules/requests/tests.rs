@@ -75,7 +75,7 @@ fn titles(rows: &Value) -> Vec<&str> {
 }
 
 fn candidate(track: u64, listener: u64) -> Candidate {
-    Candidate { track: TrackId(track), repeat_ms: HOUR_MS, listener, paused: [].into() }
+    Candidate { track: TrackId(track), repeat_ms: HOUR_MS, has_us_limits: true, listener, paused: [].into() }
 }
 
 fn request(age_ms: u64, track: u64, listener: u64) -> ListenerRequest {
@@ -293,6 +293,21 @@ fn song_is_refused_while_it_plays_and_within_its_repeat_time() {
     let results = [1, 2, 3].map(|track| candidate(track, 7).add_to(&[], &playback, NOW_MS).err());
     assert_eq!(results, [Some(Refusal::PlayingNow), Some(Refusal::PlayedRecently { wait_ms: 1 }), None]);
     assert!(Refusal::PlayedRecently { wait_ms: 1 }.to_string().ends_with("in 1 min."));
+}
+
+#[test]
+fn request_beyond_the_us_limits_is_refused() {
+    let mut catalog = Catalog::default();
+    for id in 1..=5 {
+        add_track(&mut catalog, id, &format!("{id}.mp3"), ["Ann", "Song", ""]);
+    }
+    let check = |oldest_ms, waiting: &[ListenerRequest]| {
+        let ages_ms = [(TrackId(1), oldest_ms), (TrackId(2), HOUR_MS), (TrackId(3), 0)].into();
+        candidate(5, 7).check_us_limits(&catalog.library, waiting, &Playback { ages_ms, ..Playback::default() }, NOW_MS)
+    };
+    let waiting = [request(0, 4, 8)];
+    assert_eq!(check(2 * HOUR_MS, &waiting), Err(Refusal::PlayedOften));
+    assert_eq!([check(3 * HOUR_MS, &waiting), check(2 * HOUR_MS, &[])], [Ok(()); 2]);
 }
 
 #[test]

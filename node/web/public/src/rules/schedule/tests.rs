@@ -26,7 +26,7 @@ fn schedule(description: &str) -> Schedule {
         Show { djs: vec!["login".into()], description: description.into(), ..show(1, "Jazz", "Tue 20:00-22:00") };
     jazz.times.changes.insert("2027-03-30T20:00".parse().unwrap(), DateChange::Cancelled);
     let mount = Mount { shows: vec![jazz, show(2, "News", "Tue 21:00-21:10")], ..Mount::default() };
-    Schedule::of(mount.into(), TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap(), ms("03-23T19:30"))
+    Schedule::of(mount.into(), Vec::new(), TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap(), ms("03-23T19:30"))
 }
 
 fn request(query: &str) -> Result<Value, InvalidParameter> {

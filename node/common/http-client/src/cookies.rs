@@ -1,11 +1,10 @@
-//! The cookies of one attempt to open a station's URL.
+//! Cookies that last for a few requests, such as one chain of redirects.
 
 use std::{
     convert::Infallible,
     sync::{Arc, Mutex, PoisonError},
 };
 
-use autoradio_icy::response::ResponseHead;
 use cookie_store::CookieStore;
 use url::Url;
 
@@ -16,20 +15,19 @@ const COOKIE_BYTES_MAX: usize = 4096;
 
 /// A cookie jar. Clones share the cookies.
 #[derive(Clone, Default)]
-pub(super) struct CookieJar(Arc<Mutex<CookieStore>>);
+pub struct CookieJar(Arc<Mutex<CookieStore>>);
 
 impl CookieJar {
     /// Stores the cookies that a response from `url` sets. Invalid and oversized cookies are ignored, as in a browser.
-    pub(super) fn store(&self, url: &Url, head: &ResponseHead) {
-        let cookies =
-            head.headers.iter().filter(|(name, value)| name == "set-cookie" && value.len() <= COOKIE_BYTES_MAX);
-        for (_, cookie) in cookies {
+    pub fn store<'a>(&self, url: &Url, set_cookie_values: impl IntoIterator<Item = &'a str>) {
+        for cookie in set_cookie_values.into_iter().filter(|value| value.len() <= COOKIE_BYTES_MAX) {
             insert(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), cookie, url);
         }
     }
 
     /// The value of the `Cookie` header for a request to `url`.
-    pub(super) fn header_for(&self, url: &Url) -> Option<String> {
+    #[must_use]
+    pub fn header_for(&self, url: &Url) -> Option<String> {
         let pairs: Vec<String> = (self.0.lock().unwrap_or_else(PoisonError::into_inner).get_request_values(url))
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
@@ -39,7 +37,7 @@ impl CookieJar {
 
 fn insert(store: &mut CookieStore, cookie: &str, url: &Url) {
     if let Err(error) = store.parse(cookie, url) {
-        tracing::debug!(%error, "ignoring a cookie of an upstream server");
+        tracing::debug!(%error, "ignoring an invalid cookie");
     }
     if store.iter_any().count() > COOKIES_MAX {
         let kept = store.iter_unexpired().take(COOKIES_MAX).cloned().map(Ok::<_, Infallible>);
@@ -53,8 +51,8 @@ mod tests {
     use super::*;
 
     fn store(jar: &CookieJar, cookies: impl IntoIterator<Item = String>) {
-        let headers = cookies.into_iter().map(|cookie| ("set-cookie".to_owned(), cookie)).collect();
-        jar.store(&"http://www.a.example/x/list".parse().unwrap(), &ResponseHead { status: 200, headers });
+        let cookies = Vec::from_iter(cookies);
+        jar.store(&"http://www.a.example/x/list".parse().unwrap(), cookies.iter().map(String::as_str));
     }
 
     #[test]
