@@ -64,14 +64,20 @@ pub(crate) struct Args {
     /// Output format
     #[arg(short, long, global = true, help_heading = "Global options", value_enum, default_value_t)]
     pub(crate) output: Output,
-    /// How long to wait for a response
-    #[arg(long, global = true, help_heading = "Global options", value_name = "TIME", default_value = "10s", value_parser = duration::parse_limit)]
-    pub(crate) timeout: Duration,
+    /// How long to wait for a response [default: 10s, or 1m for slow commands]
+    #[arg(long, global = true, help_heading = "Global options", value_name = "TIME", value_parser = duration::parse_limit)]
+    pub(crate) timeout: Option<Duration>,
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// The commands, in the order of the help.
+impl Args {
+    pub(crate) fn names_node(&self) -> bool {
+        self.socket.is_some() || self.server.is_some()
+    }
+}
+
+/// The commands, in the order of the reference.
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one command")]
 pub(crate) enum Command {
@@ -123,7 +129,7 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: SourceCommand,
     },
-    /// Manage the accounts with which listeners log in to a mount
+    /// See who is listening, and manage the accounts with which listeners log in
     Listener {
         #[command(subcommand)]
         command: ListenerCommand,
@@ -155,7 +161,7 @@ pub(crate) enum Command {
     },
     #[command(flatten)]
     Drain(DrainCommand),
-    /// List and remove cluster members
+    /// List, find and remove cluster members
     #[command(subcommand)]
     Node(NodeCommand),
     #[command(flatten)]
@@ -194,7 +200,7 @@ pub(crate) enum Command {
     },
     /// Show the audit log of configuration changes, newest first
     Audit(AuditArgs),
-    /// Print radioctl's version
+    /// Print radioctl's version; with --server or --socket, also that node's
     Version,
 }
 
@@ -217,7 +223,7 @@ mod tests {
     fn global_options_work_before_and_after_the_subcommand() {
         for line in ["radioctl -o json --timeout 1s status", "radioctl status -o json --timeout 1s"] {
             let args = parse(line).unwrap();
-            assert_eq!((args.output, args.timeout), (Output::Json, Duration::from_secs(1)));
+            assert_eq!((args.output, args.timeout), (Output::Json, Some(Duration::from_secs(1))));
         }
         assert!(parse("radioctl --socket /s --server host1 status").is_err());
         assert!(parse("radioctl --timeout 1:30 status").is_err());
@@ -226,7 +232,7 @@ mod tests {
     #[test]
     fn options_are_parsed() {
         let args = parse("radioctl create-mount /a --burst 500ms --hold 2m --public --max-listeners 9").unwrap();
-        let Command::Mount(MountCommand::CreateMount { name, username, settings }) = args.command else {
+        let Command::Mount(MountCommand::CreateMount { name, username, settings, .. }) = args.command else {
             panic!("{args:?}")
         };
         assert_eq!((name.as_str(), username.as_str()), ("/a", "source"));

@@ -2,13 +2,15 @@
 
 use std::future::ready;
 
+use autoradio_proto::admin::StatusRequest;
+use autoradio_text::sanitize;
 use serde::Serialize;
 
 use crate::{
     args::Command,
     base::{
-        error::CliError,
-        session::{Boxed, Outcome, Session},
+        error::{CliError, Effect},
+        session::{Admin, Boxed, Outcome, Session},
     },
 };
 
@@ -20,6 +22,8 @@ struct Version {
     version: &'static str,
     /// The commit that radioctl was built from.
     commit: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_version: Option<String>,
 }
 
 impl Session {
@@ -63,14 +67,22 @@ impl Session {
             Command::ApiToken(command) => Box::pin(self.api_token(command)),
             Command::Auth { command } => Box::pin(self.auth(*command)),
             Command::Audit(args) => Box::pin(self.audit(args)),
-            Command::Version => Box::pin(ready(Ok(self.version()))),
+            Command::Version => Box::pin(self.version()),
         }
     }
 
-    fn version(&self) -> Outcome {
+    async fn version(&self) -> Result<Outcome, CliError> {
+        let mut node = None;
+        if self.has_own_target {
+            let call = async |mut admin: Admin| admin.status(StatusRequest {}).await;
+            let status = self.call("version", Effect::Reads, call).await?;
+            node = status.nodes.into_iter().find(|node| node.name == status.answered_by);
+        }
         let commit = Some(autoradio_version::COMMIT).filter(|commit| !commit.is_empty());
-        let text = || format!("radioctl {}\n", autoradio_version::DESCRIPTION);
-        self.format_outcome(text, || Version { version: env!("CARGO_PKG_VERSION"), commit })
+        let node_line = node.as_ref().map(|it| sanitize::line(&format!("node {} {}", it.name, it.version)) + "\n");
+        let text = || format!("radioctl {}\n{}", autoradio_version::DESCRIPTION, node_line.unwrap_or_default());
+        let node_version = node.map(|node| node.version);
+        Ok(self.format_outcome(text, || Version { version: env!("CARGO_PKG_VERSION"), commit, node_version }))
     }
 }
 

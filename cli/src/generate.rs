@@ -10,7 +10,7 @@ use crate::help;
 /// The output directory, if the command line is `generate DIR`.
 pub(crate) fn requested_dir() -> Option<PathBuf> {
     let [_, verb, dir] = &std::env::args_os().collect::<Vec<_>>()[..] else { return None };
-    (verb == "generate").then(|| dir.into())
+    (verb == "generate" && !dir.as_encoded_bytes().starts_with(b"-")).then(|| dir.into())
 }
 
 /// Writes the manual pages and completions into `dir`.

@@ -10,6 +10,7 @@ mod base;
 mod cluster;
 mod dispatch;
 mod generate;
+mod global_options;
 mod help;
 mod import;
 mod listeners;
@@ -28,6 +29,7 @@ use std::{
     io::{self, Write},
     process::ExitCode,
     sync::Arc,
+    time::Duration,
 };
 
 use autoradio_text::{Message, redact, sanitize};
@@ -46,6 +48,8 @@ use crate::{
 
 /// The environment variables that radioctl reads, without `AUTORADIO_`.
 const VARIABLES: [&str; 8] = ["ADMIN_SOCKET", "CACERT", "CERT", "KEY", "PASSWORD", "SERVER", "TO", "USER"];
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
@@ -87,24 +91,24 @@ fn check_environment() -> Result<(), String> {
 
 fn run(args: Args) -> Result<Exit, CliError> {
     check_environment().map_err(CliError::Usage)?;
-    if args.output == Output::Csv && !matches!(args.command, Command::History(_)) {
-        let message = "only stats, history, spots, timeline and report support -o csv: use -o json";
-        return Err(CliError::Usage(message.into()));
-    }
+    let env = |name: &str| std::env::var(name).ok();
+    let files = tls::TlsFiles::choose(args.tls.clone(), env);
+    let has_user = args.login.user.is_some() || env("AUTORADIO_USER").is_some_and(|user| !user.is_empty());
+    // The variables of the admin API do not apply to `send`.
+    let is_send = matches!(args.command, Command::Send(_));
+    let target =
+        Target::choose(args.socket.clone(), args.server.as_deref(), files, |name| env(name).filter(|_| !is_send))?;
+    global_options::check(&args, &target, has_user).map_err(CliError::Usage)?;
     if let Command::Send(what) = &args.command {
-        if args.server.is_some() || args.socket.is_some() {
-            return Err(CliError::Usage(
-                "send does not use --server or --socket: specify the cluster with --to HOST".into(),
-            ));
-        }
         return send::run(what, args.login, args.tls.cacert, args.output);
     }
-    let env = |name: &str| std::env::var(name).ok();
     let line = Args::command().try_get_matches().ok();
     let session = Session {
-        target: Target::choose(args.socket, args.server.as_deref(), tls::TlsFiles::choose(args.tls, env), env)?,
+        target,
+        has_own_target: args.names_node(),
         login: Login::choose(args.login, env)?,
-        timeout: args.timeout,
+        timeout: args.timeout.unwrap_or(DEFAULT_TIMEOUT),
+        has_own_timeout: args.timeout.is_some(),
         output: args.output,
         style: output_style(),
         one_line: false,

@@ -10,7 +10,11 @@ use clap::{
 use crate::{args::Args, help};
 
 /// Hints for unknown commands whose job is done some other way.
-const HINTS: [(&[&str], &str); 10] = [
+const HINTS: [(&[&str], &str); 14] = [
+    (&["mount", "mounts"], "see radioctl create-mount, list-mounts, show-mount, edit-mount and delete-mount"),
+    (&["file", "files"], "see radioctl put-file, list-files and delete-file"),
+    (&["listeners", "clients"], "see radioctl listener connected MOUNT"),
+    (&["webhook", "webhooks"], "see radioctl hook"),
     (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
     (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),

@@ -43,11 +43,11 @@ fn question(command: &Command) -> Option<Question> {
         }
         Command::Apply(ApplyCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
             "apply --prune".into(),
-            "Delete all mounts that are not in the file, with their shows and episodes, and whatever its lists of DJs, shows, \
-             playlists, downloads, alerts and aliases omit (--dry-run lists them)?".into(),
+            "Delete all mounts that are not in the file, with their shows and episodes, and whatever its other lists omit, \
+             such as DJs, playlists and users (--dry-run lists them)?".into(),
             yes,
         ),
-        Command::Mount(MountCommand::ResetPassword { name, yes }) => {
+        Command::Mount(MountCommand::ResetPassword { name, yes, .. }) => {
             let name = sanitize::line(name);
             let text = format!("Reset the password of {name}? Encoders cannot reconnect with the old password.");
             (format!("reset-password {name}"), text, yes)
@@ -65,12 +65,12 @@ fn question(command: &Command) -> Option<Question> {
             let name = sanitize::line(name);
             (format!("user delete {name}"), format!("Delete the user {name} and end all their {}?", ended(*keep_tokens)), yes)
         }
-        Command::User { command: UserCommand::ResetPassword { name, keep_tokens, yes } } => {
+        Command::User { command: UserCommand::ResetPassword { name, keep_tokens, yes, .. } } => {
             let name = sanitize::line(name);
             let text = format!("Reset the password of {name} and end all their {}?", ended(*keep_tokens));
             (format!("user reset-password {name}"), text, yes)
         }
-        Command::Dj { command: DjCommand::ResetPassword { mount, name, yes } } => {
+        Command::Dj { command: DjCommand::ResetPassword { mount, name, yes, .. } } => {
             let (mount, name) = (sanitize::line(mount), sanitize::line(name));
             let text = format!("Reset the password of the DJ {name} on {mount} and disconnect them?");
             (format!("dj reset-password {mount} {name}"), text, yes)
@@ -151,7 +151,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Mount(MountCommand::CreateTranscodingMount { .. })
         | Command::Dj { .. }
         | Command::Listener {
-            command: ListenerCommand::Add { .. } | ListenerCommand::List { .. } | ListenerCommand::Import { .. },
+            command: ListenerCommand::Add { .. } | ListenerCommand::List { .. } | ListenerCommand::Connected { .. } | ListenerCommand::Import { .. },
         }
         | Command::Link(LinkCommand::Link { .. })
         | Command::Link(LinkCommand::LinkSecret { command: LinkSecretCommand::Show })

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use autoradio_proto::admin::{
-    AliasSettings, ApplyMountsRequest, ExportRequest, WantedAlert, WantedDownload, WantedMount, WantedPlaylist,
+    AliasSettings, ApplyMountsRequest, BanInfo, ExportRequest, HookInfo, WantedAlert, WantedDnsRecord, WantedDownload,
+    WantedMount, WantedPlaylist, WantedUser,
 };
 use autoradio_settings::{Json, Kind, Setting, Settings};
+use autoradio_text::duration;
+use jiff::Timestamp;
 use toml::{Table, Value};
 
 use crate::base::{
@@ -34,12 +37,74 @@ fn to_table(all: &ApplyMountsRequest) -> Table {
     file.extend(all.downloads.as_ref().map(|downloads| ("downloads".into(), downloads_table(&downloads.items).into())));
     let aliases = all.aliases.as_ref().map(|aliases| aliases.items.iter().map(alias_entry).collect::<Table>());
     file.extend(aliases.map(|aliases| ("aliases".into(), aliases.into())));
+    let settings = Table::from_iter(all.settings.iter().map(|it| (it.name.clone(), it.value.clone().into())));
+    file.extend((!settings.is_empty()).then(|| ("cluster".into(), settings.into())));
+    let users = all.users.as_ref().map(|users| Table::from_iter(users.items.iter().map(user_entry)));
+    file.extend(users.map(|users| ("users".into(), users.into())));
+    let lists = [
+        ("hooks", all.hooks.as_ref().map(|hooks| Vec::from_iter(hooks.items.iter().map(hook_table)))),
+        ("dns", all.dns.as_ref().map(|dns| Vec::from_iter(dns.items.iter().map(dns_table)))),
+        ("bans", all.bans.as_ref().map(|bans| ban_tables(&bans.items))),
+    ];
+    file.extend(lists.into_iter().filter_map(|(key, tables)| Some((key.into(), tables?.into()))));
     file
 }
 
+/// A table without the empty texts and lists.
+fn table_of<const N: usize>(keys: [(&str, Value); N]) -> Table {
+    let is_empty = |value: &Value| value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty);
+    keys.into_iter().filter(|(_, value)| !is_empty(value)).map(|(key, value)| (key.into(), value)).collect()
+}
+
+fn user_entry(user: &WantedUser) -> (String, Value) {
+    let table = table_of([("role", user.role.clone().into()), ("prefix", user.prefixes.clone().into())]);
+    (user.name.clone(), table.into())
+}
+
+fn hook_table(hook: &HookInfo) -> Table {
+    let mut table = table_of([
+        ("event", hook.event.clone().into()),
+        ("url", hook.url.clone().into()),
+        ("method", hook.method.clone().into()),
+        ("mount", hook.mount().into()),
+    ]);
+    table.extend(i64::try_from(hook.id).ok().filter(|id| *id != 0).map(|id| ("id".into(), id.into())));
+    table
+}
+
+fn dns_table(WantedDnsRecord { name, r#type: kind, values, ttl_s }: &WantedDnsRecord) -> Table {
+    let ttl = ttl_s.map(|ttl_s| duration::exact(duration::SECOND * ttl_s)).unwrap_or_default();
+    table_of([
+        ("name", name.clone().into()),
+        ("type", kind.clone().into()),
+        ("value", values.clone().into()),
+        ("ttl", ttl.into()),
+    ])
+}
+
+/// One table for all bans with the same end and reason.
+fn ban_tables(bans: &[BanInfo]) -> Vec<Table> {
+    let mut groups = BTreeMap::<_, (Vec<&str>, Vec<&str>)>::new();
+    for ban in bans {
+        let (networks, agents) = groups.entry((ban.until_ms, ban.reason.as_str())).or_default();
+        if ban.network.is_empty() { agents.push(&ban.user_agent) } else { networks.push(&ban.network) }
+    }
+    let table = |((until_ms, reason), (networks, agents)): ((Option<u64>, &str), (Vec<&str>, Vec<&str>))| {
+        let until = until_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok());
+        let until = until.map(|until| until.to_string()).unwrap_or_default();
+        table_of([
+            ("address", networks.into()),
+            ("user-agent", agents.into()),
+            ("until", until.into()),
+            ("reason", reason.into()),
+        ])
+    };
+    groups.into_iter().map(table).collect()
+}
+
 fn alias_entry(AliasSettings { address, mount, kind, show }: &AliasSettings) -> (String, Value) {
-    let given = [("mount", mount), ("kind", kind), ("show", show)].into_iter().filter(|(_, text)| !text.is_empty());
-    let table: Table = given.map(|(key, text)| (key.to_owned(), text.clone().into())).collect();
+    let table =
+        table_of([("mount", mount.clone().into()), ("kind", kind.clone().into()), ("show", show.clone().into())]);
     (address.clone(), table.into())
 }
 
@@ -69,6 +134,14 @@ fn mount_table(mount: &WantedMount) -> Table {
     });
     table.insert("username".into(), mount.username.clone().into());
     table.extend([("djs".into(), djs.into()), ("shows".into(), shows.collect::<Table>().into())]);
+    if let Some(listeners) = &mount.listeners {
+        let accounts = Table::from_iter(listeners.items.iter().map(|it| (it.name.clone(), Table::new().into())));
+        // Without this key, new accounts would close the mount.
+        if !accounts.is_empty() {
+            table.entry("require-account").or_insert(Value::Boolean(false));
+        }
+        table.insert("listeners".into(), accounts.into());
+    }
     table
 }
 
@@ -124,11 +197,12 @@ fn members(settings: &[Setting], object: &serde_json::Value) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::apply::mounts_file;
+    use crate::apply::mounts_file::{self, tests::look_up};
 
     #[test]
     fn exported_file_is_read_back_unchanged() {
-        let mut file: Vec<_> = mounts_file::HELP.lines().filter(|line| line.starts_with("  ")).collect();
+        let mut file: Vec<_> =
+            mounts_file::HELP.lines().filter(|line| line.starts_with("  ") && !line.contains("password")).collect();
         file.push(
             r#"
             ["/r"]
@@ -172,12 +246,15 @@ mod tests {
             mount = "/r"
             "#,
         );
-        let mut wanted = mounts_file::read(file.join("\n").as_bytes()).unwrap();
+        let mut wanted = mounts_file::read(file.join("\n").as_bytes(), &look_up).unwrap();
         for mount in &mut wanted.mounts {
             mount.djs.get_or_insert_default();
             mount.shows.get_or_insert_default();
+            if let Some(settings) = mount.settings.as_mut().filter(|_| mount.listeners.is_some()) {
+                settings.require_account = Some(false);
+            }
         }
         let exported = to_table(&wanted).to_string();
-        assert_eq!(mounts_file::read(exported.as_bytes()), Ok(wanted), "{exported}");
+        assert_eq!(mounts_file::read(exported.as_bytes(), &look_up), Ok(wanted), "{exported}");
     }
 }

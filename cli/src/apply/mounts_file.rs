@@ -3,8 +3,9 @@
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{
     APPLY_MOUNTS_MAX, AlertSettings, AliasSettings, ApplyMountsRequest, DjSettings, DownloadSettings, MountSettings,
-    PlaylistContent, ShowClear, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs,
-    WantedDownload, WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    PlaylistContent, ShowClear, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedBans, WantedDj,
+    WantedDjs, WantedDnsRecords, WantedDownload, WantedDownloads, WantedHooks, WantedListeners, WantedMount,
+    WantedPlaylist, WantedPlaylists, WantedShows, WantedUsers,
 };
 use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
@@ -16,14 +17,29 @@ use toml::{
 };
 use toml_parser::{Source, lexer::TokenKind};
 
+use super::{
+    cluster_file::{
+        parse_bans, parse_dns, parse_hook, parse_listener, parse_settings, parse_user, take_id, take_password,
+    },
+    references::{self, Lookup},
+};
 use crate::{base::options::Options, programme::library::parse_folder};
 
-pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create, download add, alert add
-and alias add. A setting that is omitted is reset to its default. Passwords are not changed. radioctl export prints such a file.
+pub(super) const HELP: &str = r#"The keys are the options of the commands that add each item, and the names of the cluster's settings.
+An item's omitted settings are reset to their defaults. Omitted passwords and cluster settings stay.
+Any text can be { file = "PATH" } or { env = "NAME" }, and a password can be { hash = "HASH" }.
+radioctl export prints such a file.
+
+  [cluster]
+  station-name = "Radio X"
 
   ["/live.ogg"]
   title = "Radio X"
   fallback = ["silence"]
+  password = { file = "live.password" }
+
+  ["/live.ogg".listeners.ben]
+  password = { env = "BEN_PASSWORD" }
 
   ["/live.ogg".djs.anna]
   priority = 10
@@ -49,6 +65,23 @@ and alias add. A setting that is omitted is reset to its default. Passwords are 
   channel = "ntfy"
   url = "https://ntfy.sh/a-secret-topic"
 
+  [[hooks]]
+  event = "source-down"
+  url = { env = "HOOK_URL" }
+
+  [[dns]]
+  name = "www"
+  type = "A"
+  value = ["192.0.2.80"]
+
+  [[bans]]
+  address = ["203.0.113.0/24"]
+  reason = "flooding"
+
+  [users.carla]
+  role = "operator"
+  prefix = ["/live.ogg"]
+
 Example: radioctl apply -f station.toml --dry-run"#;
 
 /// Maximum TOML tokens in a file, because the parser needs up to 150 bytes per token. A file of 10,000 mounts with 30
@@ -58,21 +91,23 @@ const TOKENS_MAX: usize = 2_500_000;
 /// all count toward this limit.
 const TABLES_MAX: usize = 200_000;
 /// Maximum number of values in a list. No setting takes nearly as many.
-const VALUES_MAX: usize = 1_000;
+pub(super) const VALUES_MAX: usize = 1_000;
+
+const PARTS: [&str; 9] = ["cluster", "playlists", "downloads", "aliases", "alerts", "hooks", "dns", "bans", "users"];
 
 /// A mistake in the file.
-struct Mistake {
+pub(super) struct Mistake {
     /// The keys that lead to it. The position of an alert counts as a key.
     path: Vec<String>,
     reason: String,
 }
 
 impl Mistake {
-    fn new(key: &str, reason: impl Into<String>) -> Self {
+    pub(super) fn new(key: &str, reason: impl Into<String>) -> Self {
         Self { path: vec![key.into()], reason: reason.into() }
     }
 
-    fn below(mut self, key: &str) -> Self {
+    pub(super) fn below(mut self, key: &str) -> Self {
         self.path.insert(0, key.into());
         self
     }
@@ -84,17 +119,17 @@ impl Mistake {
 }
 
 /// Parses a file.
-pub(super) fn read(bytes: &[u8]) -> Result<ApplyMountsRequest, String> {
+pub(super) fn read(bytes: &[u8], lookup: Lookup<'_>) -> Result<ApplyMountsRequest, String> {
     let text = file::toml::decode(bytes).map_err(|error| error.to_string())?;
     check_complexity(&text)?;
-    let all: Table = toml::from_str(&text)
+    let mut all: Table = toml::from_str(&text)
         .map_err(|error| file::toml::syntax_error(&text, error.span(), error.message()).to_string())?;
     // A program that fails to write the file often leaves it empty, and --prune would then delete every mount.
     if all.is_empty() {
         return Err("the file defines no mounts; for the file format, see radioctl apply --help".into());
     }
     check_count(all.keys().filter(|name| name.starts_with('/')).count())?;
-    parse_all(all).map_err(|Mistake { path, reason }| {
+    references::resolve(&mut all, lookup).and_then(|()| parse_all(all)).map_err(|Mistake { path, reason }| {
         format!("line {}: {reason}", file::line_at(&text, position(&text, &path).unwrap_or(0)))
     })
 }
@@ -102,13 +137,22 @@ pub(super) fn read(bytes: &[u8]) -> Result<ApplyMountsRequest, String> {
 fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
     let playlists = named_tables(&mut all, "playlists", parse_playlist)?.map(|items| WantedPlaylists { items });
     let downloads = parse_downloads(&mut all)?.map(|items| WantedDownloads { items });
-    let alerts = all.remove("alerts").map(parse_alerts).transpose()?.map(|items| WantedAlerts { items });
+    let alerts = listed_tables(&mut all, "alerts", "alert", parse_alert)?.map(|items| WantedAlerts { items });
+    let settings = all.remove("cluster").map(parse_settings).transpose().map_err(|it| it.within("cluster"))?;
+    let users = named_tables(&mut all, "users", parse_user)?.map(|items| WantedUsers { items });
+    let hooks = listed_tables(&mut all, "hooks", "webhook", parse_hook)?.map(|items| WantedHooks { items });
+    let dns = listed_tables(&mut all, "dns", "DNS record", parse_dns)?.map(|items| WantedDnsRecords { items });
+    let bans = listed_tables(&mut all, "bans", "ban", parse_bans)?.map(|items| WantedBans { items: items.concat() });
     let aliases = named_tables(&mut all, "aliases", parse_alias)?.map(|items| WantedAliases { items });
     let mounts = all.into_iter().map(|(name, value)| match value {
         Value::Table(table) if name.starts_with('/') => parse_mount(&name, table).map_err(|it| it.within(&name)),
         _ => Err(Mistake::new(
             &name,
-            format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]"),
+            format!(
+                "{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]. The other parts are {}{}",
+                PARTS.join(", "),
+                spelling::suggestion(&name, PARTS)
+            ),
         )),
     });
     Ok(ApplyMountsRequest {
@@ -117,6 +161,11 @@ fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
         downloads,
         alerts,
         aliases,
+        settings: settings.unwrap_or_default(),
+        users,
+        hooks,
+        dns,
+        bans,
         ..Default::default()
     })
 }
@@ -181,9 +230,28 @@ fn named_tables<T>(
     items.collect::<Result<_, _>>().map(Some)
 }
 
+/// Takes the list `key`, which has one table for each `kind`, and parses those.
+fn listed_tables<T>(
+    parent: &mut Table,
+    key: &str,
+    kind: &str,
+    parse: impl Fn(Table) -> Result<T, Mistake>,
+) -> Result<Option<Vec<T>>, Mistake> {
+    let misshapen = || Mistake::new(key, format!("begin each {kind} with the line [[{key}]]"));
+    let Some(value) = parent.remove(key) else { return Ok(None) };
+    let Value::Array(tables) = value else { return Err(misshapen()) };
+    let items = tables.into_iter().enumerate().map(|(at, value)| match value {
+        Value::Table(table) => parse(table).map_err(|mistake| mistake.below(&at.to_string()).within(key)),
+        _ => Err(misshapen()),
+    });
+    items.collect::<Result<_, _>>().map(Some)
+}
+
 fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
     // A line such as ["/live.mp3".djs.anna] makes a table for the mount, but says nothing about the mount itself.
-    let has_settings = table.is_empty() || table.keys().any(|key| key != "djs" && key != "shows");
+    let has_settings =
+        table.is_empty() || table.keys().any(|key| !["djs", "shows", "listeners", "password"].contains(&key.as_str()));
+    let (password, password_hash) = take_password(&mut table)?;
     let username = table.remove("username").map(|value| text("username", &value)).transpose()?;
     let transcode = match table.remove("transcode") {
         Some(Value::Table(table)) => Some(settings::<_, false>(&table).map_err(|it| it.below("transcode"))?),
@@ -193,7 +261,14 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
     let clear = take_lifted::<MountSettings>(&mut table);
     let dj = |name: &str, mut table| {
         let clear = take_lifted::<DjSettings>(&mut table);
-        Ok(WantedDj { name: name.into(), clear, settings: Some(settings::<_, false>(&table)?), ..WantedDj::default() })
+        let (password, password_hash) = take_password(&mut table)?;
+        Ok(WantedDj {
+            name: name.into(),
+            clear,
+            settings: Some(settings::<_, false>(&table)?),
+            password,
+            password_hash,
+        })
     };
     let show = |name: &str, mut table| {
         let clear = ShowClear { show: name.into(), settings: take_lifted::<ShowSettings>(&mut table) };
@@ -208,6 +283,10 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
         username: username.unwrap_or_default(),
         djs: named_tables(&mut table, "djs", dj)?.map(|items| WantedDjs { items }),
         shows: named_tables(&mut table, "shows", show)?.map(shows),
+        listeners: named_tables(&mut table, "listeners", parse_listener)?.map(|items| WantedListeners { items }),
+        replaces_password: !password.is_empty(),
+        password,
+        password_hash,
         settings: has_settings.then_some(MountSettings { transcode, ..settings::<_, false>(&table)? }),
         clear,
         ..WantedMount::default()
@@ -274,26 +353,16 @@ fn parse_alias(address: &str, mut table: Table) -> Result<AliasSettings, Mistake
     Ok(AliasSettings { address: address.into(), mount, kind, show })
 }
 
-fn parse_alerts(alerts: Value) -> Result<Vec<WantedAlert>, Mistake> {
-    let misshapen = || Mistake::new("alerts", "begin each alert with the line [[alerts]]");
-    let Value::Array(alerts) = alerts else { return Err(misshapen()) };
-    let parse = |(at, alert): (usize, &Value)| {
-        let place = |mistake: Mistake| mistake.below(&at.to_string()).within("alerts");
-        let mut table = alert.as_table().ok_or_else(misshapen)?.clone();
-        let id = table.remove("id").map(|id| {
-            let number = id.as_integer().and_then(|id| id.try_into().ok());
-            number.ok_or_else(|| place(Mistake::new("id", "id must be a number from radioctl alert list")))
-        });
-        let alert: AlertSettings = settings::<_, true>(&table).map_err(place)?;
-        if alert.channel.is_empty() || alert.url.is_empty() {
-            return Err(place(Mistake::new("", "an alert needs a channel and a url")));
-        }
-        Ok(WantedAlert { id: id.transpose()?, settings: Some(alert) })
-    };
-    alerts.iter().enumerate().map(parse).collect()
+fn parse_alert(mut table: Table) -> Result<WantedAlert, Mistake> {
+    let id = take_id(&mut table, "alert")?;
+    let alert: AlertSettings = settings::<_, true>(&table)?;
+    if alert.channel.is_empty() || alert.url.is_empty() {
+        return Err(Mistake::new("", "an alert needs a channel and a url"));
+    }
+    Ok(WantedAlert { id, settings: Some(alert) })
 }
 
-fn values<'a>(key: &str, value: &'a Value, max: usize) -> Result<&'a [Value], Mistake> {
+pub(super) fn values<'a>(key: &str, value: &'a Value, max: usize) -> Result<&'a [Value], Mistake> {
     let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
     if values.len() > max { Err(Mistake::new(key, format!("{key} has more than {max} values"))) } else { Ok(values) }
 }
@@ -345,7 +414,7 @@ fn options<M: Settings, const ALL: bool>(table: &Table) -> Result<Options<M, ALL
     })
 }
 
-fn text(key: &str, value: &Value) -> Result<String, Mistake> {
+pub(super) fn text(key: &str, value: &Value) -> Result<String, Mistake> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
@@ -357,11 +426,18 @@ fn text(key: &str, value: &Value) -> Result<String, Mistake> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
+    pub(in crate::apply) fn look_up(reference: references::Reference<'_>) -> Result<String, String> {
+        match reference {
+            references::Reference::Variable("UNSET") => Err("UNSET is not set".into()),
+            references::Reference::File(name) | references::Reference::Variable(name) => Ok(format!("from {name}")),
+        }
+    }
+
     fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
-        super::read(bytes).map(|request| request.mounts)
+        super::read(bytes, &look_up).map(|request| request.mounts)
     }
 
     #[test]
@@ -375,6 +451,13 @@ mod tests {
             ("[downloads.'a.mp3']\nevery = '5m'", "line 1: a.mp3: a download needs a url"),
             ("[aliases.'/old']\nmount = '/a'\nknid = 'hls'", "line 3: /old: unknown setting knid"),
             ("[aliases.'/old']\nkind = 'hls'", "line 1: /old: an alias needs a mount"),
+            ("[users.a]\nrole = 'viewer'\npassword = { env = 'UNSET' }", "line 3: UNSET is not set"),
+            ("[users.a]\nrole = 'viewer'\npassword = ''", "line 3: a: password must be"),
+            ("['/a']\npassword = { path = 'x' }", "line 2: /a: password must be"),
+            ("[users.a]\nprefix = '/a'", "line 1: a: the key role is missing"),
+            ("[cluster]\ntimezon = 'UTC'", "line 2: cluster: unknown setting timezon"),
+            ("[[bans]]\naddress = '192.0.2.1'\nuntil = '7d'", "line 3: bans: until needs a time"),
+            ("[dns]\nname = 'www'", "line 1: begin each DNS record"),
             ("[alerts]\nchannel = 'json'", "line 1: begin each alert"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();
@@ -392,6 +475,7 @@ mod tests {
         let [live, low, relayed] = [0, 1, 2].map(|n| mounts[n].settings.clone().unwrap());
         assert_eq!((live.title.unwrap(), live.fallback), ("Radio X".into(), vec!["silence".into()]));
         assert_eq!((low.transcode.unwrap().bitrate_kbit_per_s, relayed.hold_ms), (Some(64), Some(120_000)));
+        assert_eq!((mounts[0].password.as_str(), mounts[0].replaces_password), ("from live.password", true));
         let relay = relayed.relay.unwrap();
         assert_eq!(
             (relay.urls, relay.on_demand, relay.allow_private),
@@ -401,7 +485,7 @@ mod tests {
 
     #[test]
     fn text_means_what_its_option_does() {
-        let read = |lines: &str| super::read(format!("[playlists.a]\n{lines}").as_bytes()).unwrap();
+        let read = |lines: &str| super::read(format!("[playlists.a]\n{lines}").as_bytes(), &look_up).unwrap();
         assert_eq!(
             read("genre = 'Pop, Rock'\ninsert-at-minutes = '20,50'\ncrossfade = 2.5\nshuffle = 'yes'"),
             read("genre = ['Pop', 'Rock']\ninsert-at-minutes = [20, 50]\ncrossfade = '2500ms'\nshuffle = true")

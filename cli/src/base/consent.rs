@@ -80,8 +80,13 @@ impl Session {
 
     /// Fails if the node would make a change in spite of [`Consent::DryRun`].
     pub(crate) async fn check_dry_run(&self) -> Result<(), CliError> {
+        self.check_node_is_recent("the dry run").await
+    }
+
+    /// Fails if the node runs a version before 1.2, which would ignore a part of the request.
+    pub(crate) async fn check_node_is_recent(&self, what: &str) -> Result<(), CliError> {
         let call = async |mut ops: Ops| ops.check_dry_run(CheckDryRunRequest {}).await;
-        self.call("the dry run", Effect::Reads, call).await.map(drop)
+        self.call(what, Effect::Reads, call).await.map(drop)
     }
 
     /// Runs a command. If the node wants a confirmation, it asks and runs the command again.

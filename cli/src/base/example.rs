@@ -180,8 +180,10 @@ pub(crate) fn session(output: Output) -> Session {
     let target = Target::Socket("/nonexistent/admin.sock".into());
     Session {
         target,
+        has_own_target: false,
         login: None,
         timeout: Duration::from_secs(5),
+        has_own_timeout: false,
         output,
         style: OutputStyle::default(),
         one_line: false,

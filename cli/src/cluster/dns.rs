@@ -64,8 +64,11 @@ impl Session {
                 let reply =
                     self.await_response("dns add", Effect::Changes, deadline, client.add_dns_record(request)).await?;
                 let (record, changed) = (reply.record.unwrap_or_default(), reply.changed);
+                if !changed {
+                    return Err(self.exists("dns add", &format!("{} {} {}", record.name, record.r#type, record.value)));
+                }
                 let to_json = || json!({"record": record_json(&record), "changed": changed});
-                Ok(self.format_outcome(|| render::added_dns_record(&record, changed), to_json))
+                Ok(self.format_outcome(|| render::added_dns_record(&record), to_json))
             }
             DnsCommand::List => {
                 let mut client = connect().await?;

@@ -52,7 +52,7 @@ pub(crate) enum NodeCommand {
     #[command(visible_alias = "ls")]
     List,
     /// Remove a node, whether running or dead. Refused if the cluster would lose its majority
-    #[command(visible_alias = "rm")]
+    #[command(visible_aliases = ["delete", "rm"])]
     Remove {
         /// The node's name or id
         node: String,

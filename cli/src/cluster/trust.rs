@@ -27,6 +27,7 @@ use crate::base::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     /// Create a single-use join token (shown only once)
+    #[command(visible_alias = "add")]
     Create {
         /// How long the token is valid, up to 7d
         #[arg(long, value_name = "TIME", default_value = "60m", value_parser = |text: &str| duration::parse_validity(text, duration::MINUTE))]
@@ -38,6 +39,7 @@ pub(crate) enum TokenCommand {
     /// List join tokens and their states
     List,
     /// Revoke a join token
+    #[command(visible_alias = "delete")]
     Revoke {
         /// The token's id, as shown by token list
         id: String,

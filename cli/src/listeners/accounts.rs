@@ -1,4 +1,4 @@
-//! The `listener` command, which manages listener accounts.
+//! The `listener` command, which lists the connected listeners and manages listener accounts.
 
 use std::path::{Path, PathBuf};
 
@@ -30,6 +30,11 @@ const PASSWORDS_PER_REQUEST: usize = 20;
 /// Subcommands of `listener`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ListenerCommand {
+    /// List who listens to a mount now, with their node, player and lag; a lag of several seconds makes a player buffer
+    Connected {
+        /// The mount's path
+        mount: String,
+    },
     /// Add a listener account and print its password (shown only once); the mount then requires an account
     #[command(arg = consent::yes())]
     Add {
@@ -75,6 +80,7 @@ pub(crate) enum ListenerCommand {
 impl Session {
     pub(crate) async fn listener(&self, command: &ListenerCommand) -> Result<Outcome, CliError> {
         match command {
+            ListenerCommand::Connected { mount } => self.connected_listeners(mount).await,
             ListenerCommand::Add { mount, name, password_from, replace } => {
                 self.add_listener(mount, name, password_from.as_deref(), *replace).await
             }

@@ -76,7 +76,10 @@ impl Session {
                 let call = async |mut aliases: Aliases| aliases.put_aliases(request).await;
                 let mut reply = self.call("alias add", Effect::Changes, call).await?;
                 let (alias, changed) = (reply.aliases.pop().unwrap_or_default(), reply.changed > 0);
-                let to_text = || render::alias(if changed { "Added" } else { "Already present" }, &alias);
+                if !changed {
+                    return Err(self.exists("alias add", &format!("the alias {}", alias.address)));
+                }
+                let to_text = || render::alias("Added", &alias);
                 Ok(self.format_outcome(to_text, || json!({"alias": alias_json(&alias), "changed": changed})))
             }
             AliasCommand::Edit { address, target, move_to } => {

@@ -114,6 +114,10 @@ impl Session {
                 let until_ms = self.future_ms(until.as_deref()).await?;
                 let complete = |ban| BanInfo { until_ms, reason: reason.clone().unwrap_or_default(), ..ban };
                 let reply = self.add_bans(targets.read()?.into_iter().map(complete).collect(), true).await?;
+                // A file is an import, which may bring nothing new.
+                if reply.added.is_empty() && targets.file.is_none() {
+                    return Err(self.exists("ban add", "this ban"));
+                }
                 let to_json = || json!({"added": bans_json(&reply.added), "existing": reply.existing});
                 Ok(self.format_outcome(|| render::added_bans(&reply), to_json))
             }

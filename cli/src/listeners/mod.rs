@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod alias;
 pub(crate) mod bans;
+mod connected;
 pub(crate) mod icecast_lists;
 pub(crate) mod links;
 mod render;

@@ -27,6 +27,7 @@ type Logins = LoginsClient<Connection>;
 pub(crate) enum ApiTokenCommand {
     /// Create a token for the HTTP API (shown only once)
     #[command(after_help = "Example: radioctl api-token create --role operator --prefix /dj/ --name scheduler")]
+    #[command(visible_alias = "add")]
     Create {
         /// The token's role
         #[arg(long, value_parser = ["owner", "operator", "viewer"])]
@@ -46,6 +47,7 @@ pub(crate) enum ApiTokenCommand {
     List,
     /// Revoke an API token on all nodes
     #[command(after_help = "Example: radioctl api-token revoke 5f0c2a9e41b7d368")]
+    #[command(visible_alias = "delete")]
     Revoke {
         /// The token's id or name, as shown by api-token list
         id: String,

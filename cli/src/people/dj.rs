@@ -11,8 +11,11 @@ use crate::{
         consent,
         error::{CliError, Effect},
         options::{Clear, Options},
-        output::json::Deletion,
-        session::{Admin, Outcome, Session},
+        output::{
+            json::Deletion,
+            secrets::{generated, shown},
+        },
+        session::{Admin, Outcome, Session, login::NewPassword},
     },
     undo::Purge,
 };
@@ -29,6 +32,8 @@ pub(crate) enum DjCommand {
         mount: String,
         /// User name that the DJ's encoder logs in with
         name: String,
+        #[command(flatten)]
+        password: NewPassword,
         #[command(flatten)]
         settings: Options<DjSettings>,
     },
@@ -59,12 +64,14 @@ pub(crate) enum DjCommand {
         /// The DJ's name
         name: String,
     },
-    /// Generate a new password for a DJ (shown only once), and disconnect them
+    /// Give a DJ a new password (shown only once), and disconnect them
     ResetPassword {
         /// The mount's path
         mount: String,
         /// The DJ's name
         name: String,
+        #[command(flatten)]
+        password: NewPassword,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -119,9 +126,9 @@ struct Djs {
 impl Session {
     pub(crate) async fn dj(&self, command: &DjCommand) -> Result<Outcome, CliError> {
         match command {
-            DjCommand::Create { mount, name, settings } => {
+            DjCommand::Create { mount, name, password, settings } => {
                 let settings = settings.resolve(self).await?;
-                self.create_dj(mount, DjInfo::new(name.clone(), settings)).await
+                self.create_dj(mount, DjInfo::new(name.clone(), settings), password.read(self).await?).await
             }
             DjCommand::Edit { mount, name, settings, clear } => {
                 settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
@@ -138,10 +145,10 @@ impl Session {
                 Ok(self.format_outcome(|| render::djs(mount, &djs, self.style) + &note, to_json))
             }
             DjCommand::Invite { mount, name } => self.invite_dj(mount, name).await,
-            DjCommand::ResetPassword { mount, name, .. } => {
-                let (mount, dj, password) = self.new_dj_password(mount, name).await?;
-                let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(password.clone())) };
-                Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &password), to_json))
+            DjCommand::ResetPassword { mount, name, password, .. } => {
+                let (mount, dj, password) = self.new_dj_password(mount, name, password.read(self).await?).await?;
+                let to_json = || OneDj { dj: Dj::new(dj.clone(), generated(&password)) };
+                Ok(self.format_outcome(|| render::new_dj(&mount, &dj, shown(&password)), to_json))
             }
             DjCommand::Delete { mount, name, purge, .. } => {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
@@ -155,16 +162,16 @@ impl Session {
         }
     }
 
-    async fn create_dj(&self, mount: &str, dj: DjInfo) -> Result<Outcome, CliError> {
+    async fn create_dj(&self, mount: &str, dj: DjInfo, password: String) -> Result<Outcome, CliError> {
         let what = format!("dj create {mount} {}", dj.name);
-        let request = CreateDjRequest { mount: mount.into(), dj: Some(dj) };
+        let request = CreateDjRequest { mount: mount.into(), dj: Some(dj), password };
         let call = async |mut admin: Admin| admin.create_dj(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         let lacks = |lacks| CliError::Incomplete { what: what.clone(), lacks };
         let (dj, mount) = (reply.dj.ok_or_else(|| lacks("the DJ"))?, reply.mount.ok_or_else(|| lacks("the mount"))?);
         let note = self.time_zone_note(std::slice::from_ref(&dj)).await;
-        let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(reply.password.clone())) };
-        Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password) + &note, to_json))
+        let to_json = || OneDj { dj: Dj::new(dj.clone(), generated(&reply.password)) };
+        Ok(self.format_outcome(|| render::new_dj(&mount, &dj, shown(&reply.password)) + &note, to_json))
     }
 
     async fn edit_dj(&self, request: EditDjRequest) -> Result<Outcome, CliError> {

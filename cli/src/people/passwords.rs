@@ -50,14 +50,15 @@ impl Session {
         Ok(self.format_outcome(to_text, || json!({"password_changed": name})))
     }
 
-    /// Returns the mount, the DJ and the new password.
+    /// Returns the mount, the DJ and the generated password.
     pub(crate) async fn new_dj_password(
         &self,
         mount: &str,
         name: &str,
+        password: String,
     ) -> Result<(MountInfo, DjInfo, String), CliError> {
         let what = format!("dj reset-password {mount} {name}");
-        let request = ResetDjPasswordRequest { mount: mount.into(), name: name.into() };
+        let request = ResetDjPasswordRequest { mount: mount.into(), name: name.into(), password };
         let call = async |mut passwords: Passwords| passwords.reset_dj_password(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         let (mount, dj) = reply.mount.zip(reply.dj).ok_or(CliError::Incomplete { what, lacks: "the DJ" })?;

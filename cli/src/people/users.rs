@@ -12,7 +12,8 @@ use serde::Serialize;
 use super::render;
 use crate::base::{
     error::{CliError, Effect},
-    session::{Connection, Outcome, Session},
+    output::secrets::generated,
+    session::{Connection, Outcome, Session, login::NewPassword},
 };
 
 type People = PeopleClient<Connection>;
@@ -30,6 +31,8 @@ pub(crate) enum UserCommand {
         /// An operator's mount, or the start of the paths of their mounts, such as /dj/; use / for all mounts
         #[arg(long, value_name = "PATH")]
         prefix: Option<String>,
+        #[command(flatten)]
+        password: NewPassword,
     },
     /// Print a link at which a user chooses their password; with --role, add the user first
     Invite {
@@ -77,10 +80,12 @@ pub(crate) enum UserCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Generate a new password for a user (shown only once), and end their API tokens and signed links
+    /// Give a user a new password (shown only once), and end their API tokens and signed links
     ResetPassword {
         /// The user's name
         name: String,
+        #[command(flatten)]
+        password: NewPassword,
         /// Keep the API tokens and signed links that they made
         #[arg(long)]
         keep_tokens: bool,
@@ -175,9 +180,10 @@ pub(crate) struct AuditArgs {
 impl Session {
     pub(crate) async fn user(&self, command: &UserCommand) -> Result<Outcome, CliError> {
         match command {
-            UserCommand::Add { name, role, prefix } => {
-                let prefix = prefix.clone().unwrap_or_default();
-                let request = AddUserRequest { name: name.clone(), role: role.clone(), prefix, ..Default::default() };
+            UserCommand::Add { name, role, prefix, password } => {
+                let (prefix, password) = (prefix.clone().unwrap_or_default(), password.read(self).await?);
+                let request =
+                    AddUserRequest { name: name.clone(), role: role.clone(), prefix, password, ..Default::default() };
                 let call = async |mut people: People| people.add_user(request).await;
                 let what = format!("user add {name}");
                 let reply = self.call(&what, Effect::Changes, call).await?;
@@ -214,9 +220,10 @@ impl Session {
                 let to_json = || serde_json::json!({"deleted": name, "grants": grants});
                 Ok(self.format_outcome(|| render::deleted_user(name, &grants), to_json))
             }
-            UserCommand::ResetPassword { name, keep_tokens, .. } => {
+            UserCommand::ResetPassword { name, password, keep_tokens, .. } => {
+                let (keep_tokens, password) = (*keep_tokens, password.read(self).await?);
                 let request =
-                    ResetUserPasswordRequest { name: name.clone(), keep_tokens: *keep_tokens, ..Default::default() };
+                    ResetUserPasswordRequest { name: name.clone(), keep_tokens, password, ..Default::default() };
                 let call = async |mut people: People| people.reset_user_password(request).await;
                 let what = format!("user reset-password {name}");
                 let reply = self.call(&what, Effect::Changes, call).await?;
@@ -257,7 +264,7 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let UserReply { user, password } = reply;
         let user = user.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the user" })?;
-        let to_json = || OneUser { user: User::new(user.clone(), Some(password.clone())) };
+        let to_json = || OneUser { user: User::new(user.clone(), generated(&password)) };
         Ok(self.format_outcome(|| render(&user, &password), to_json))
     }
 }

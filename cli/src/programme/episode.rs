@@ -34,6 +34,7 @@ pub(crate) enum EpisodeCommand {
     /// List the episodes, newest first
     List(Selection),
     /// Print an episode's state, trim and chapters
+    #[command(visible_alias = "show")]
     Info(EpisodeName),
     /// Write an episode's audio to standard output
     Get {

@@ -29,6 +29,7 @@ use crate::{
 pub(crate) enum PlaylistCommand {
     /// Create a playlist from folders, tracks, or M3U and PLS files; without any, it has the whole library, unless it is a clock
     #[command(args = consent::options())]
+    #[command(visible_alias = "add")]
     Create {
         #[command(flatten)]
         playlist: PlaylistArgs,

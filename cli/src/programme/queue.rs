@@ -37,6 +37,7 @@ enum QueueCommand {
     },
     /// Remove an upcoming entry, a pin or a listener's request; its track stays in the playlist
     #[command(after_help = "Example: radioctl queue /live.mp3 remove 2")]
+    #[command(visible_alias = "delete")]
     Remove {
         /// The entry's position or id, as shown by radioctl queue MOUNT
         entry: String,

@@ -28,6 +28,7 @@ pub(crate) enum ShowCommand {
     /// Add a show to a mount's schedule
     #[command(mut_arg("slot", |slots| slots.required_unless_present_any(["podcast", "listen-again"])))]
     #[command(args = consent::options())]
+    #[command(visible_alias = "add")]
     Create {
         /// The mount
         mount: String,
@@ -52,6 +53,7 @@ pub(crate) enum ShowCommand {
         mount: Option<String>,
     },
     /// Print a show's settings, its cancelled and moved dates, and its podcast feed
+    #[command(visible_alias = "show")]
     Info(ShowName),
     /// List a mount's broadcasts by day
     Week {

@@ -73,7 +73,7 @@ impl Session {
         let total_bytes = file.metadata().await.map_err(unreadable)?.len();
         let mut admin = Admin::new(self.connect(Instant::now() + self.timeout).await?);
         let (what, mut upload) = (format!("put-file {name}"), 0);
-        let mut option = "--fallback";
+        let mut option = "--add-fallback";
         for offset_bytes in (0..total_bytes.div_ceil(CHUNK_BYTES).max(1)).map(|chunk| chunk * CHUNK_BYTES) {
             let mut data = vec![0; usize::try_from(CHUNK_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
             file.read_exact(&mut data).await.map_err(unreadable)?;

@@ -1,8 +1,8 @@
 //! The commands that create, show, change and delete mounts.
 
 use autoradio_proto::admin::{
-    CreateMountReply, CreateMountRequest, DeleteMountRequest, EditMountRequest, GetMountRequest, ListMountsRequest,
-    MountInfo, MountSettings, ResetPasswordRequest,
+    CreateMountReply, CreateMountRequest, DeleteMountRequest, EditMountRequest, GetMountRequest, ListEdit,
+    ListMountsRequest, MountInfo, MountSettings, ResetPasswordRequest,
 };
 use autoradio_text::sanitize;
 
@@ -12,8 +12,12 @@ use crate::{
         consent,
         error::{CliError, Effect},
         options::{self, Settings, TranscodeArgs},
-        output::{json::Deletion, print},
-        session::{Admin, Outcome, Session, check_supported},
+        output::{
+            json::Deletion,
+            print,
+            secrets::{generated, shown},
+        },
+        session::{Admin, Outcome, Session, check_supported, login::NewPassword},
     },
     undo::Purge,
 };
@@ -28,6 +32,8 @@ pub(crate) enum MountCommand {
         /// User name that the encoder logs in with
         #[arg(long, default_value = "source")]
         username: String,
+        #[command(flatten)]
+        password: NewPassword,
         #[command(flatten)]
         settings: Settings,
     },
@@ -70,6 +76,8 @@ pub(crate) enum MountCommand {
         username: Option<String>,
         #[command(flatten)]
         settings: Settings,
+        #[command(flatten)]
+        lists: ListEdits,
         /// Reset a setting to its default (can be repeated)
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = options::clearable())]
         clear: Vec<String>,
@@ -85,25 +93,48 @@ pub(crate) enum MountCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Generate a new password for a mount (shown only once)
+    /// Give a mount a new password (shown only once)
     ResetPassword {
         /// The mount's path
         name: String,
+        #[command(flatten)]
+        password: NewPassword,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
 }
 
+/// The options that change one entry of a list, where `--playlist` and `--fallback` replace them all.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ListEdits {
+    /// Play this playlist too, or change its weight [comma-separated]
+    #[arg(long, value_name = "NAME[:WEIGHT]", value_delimiter = ',', conflicts_with_all = ["playlist", "clear"])]
+    add_playlist: Vec<String>,
+    /// Stop playing this playlist [comma-separated]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with_all = ["playlist", "clear"])]
+    remove_playlist: Vec<String>,
+    /// Add a fallback after the others, but before silence [comma-separated]
+    #[arg(long, value_name = "FALLBACK", value_delimiter = ',', conflicts_with_all = ["fallback", "clear"])]
+    add_fallback: Vec<String>,
+    /// Remove a fallback [comma-separated]
+    #[arg(long, value_name = "FALLBACK", value_delimiter = ',', conflicts_with_all = ["fallback", "clear"])]
+    remove_fallback: Vec<String>,
+}
+
+fn list_edit(add: &[String], remove: &[String]) -> Option<ListEdit> {
+    (!add.is_empty() || !remove.is_empty()).then(|| ListEdit { add: add.to_vec(), remove: remove.to_vec() })
+}
+
 impl Session {
     pub(crate) async fn mount(&self, command: &MountCommand) -> Result<Outcome, CliError> {
         match command {
-            MountCommand::CreateMount { name, username, settings } => {
-                self.create_mount(name, username, settings.to_wire()).await
+            MountCommand::CreateMount { name, username, password, settings } => {
+                self.create_mount(name, username, password.read(self).await?, settings.to_wire()).await
             }
             MountCommand::CreateTranscodingMount { name, transcode, settings } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..settings.to_wire() };
-                self.create_mount(name, "", settings).await
+                self.create_mount(name, "", String::new(), settings).await
             }
             MountCommand::EditTranscodingMount { name, transcode } => {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..MountSettings::default() };
@@ -111,11 +142,13 @@ impl Session {
             }
             MountCommand::ListMounts => self.list_mounts().await,
             MountCommand::ShowMount { name } => self.show_mount(name).await,
-            MountCommand::EditMount { name, username, settings, clear } => {
-                self.edit_mount(name, username.as_deref(), settings, clear).await
+            MountCommand::EditMount { name, username, settings, lists, clear } => {
+                self.edit_mount(name, username.as_deref(), settings, lists, clear).await
             }
             MountCommand::DeleteMount { name, purge, .. } => self.delete_mount(name, *purge).await,
-            MountCommand::ResetPassword { name, .. } => self.reset_mount_password(name).await,
+            MountCommand::ResetPassword { name, password, .. } => {
+                self.reset_mount_password(name, password.read(self).await?).await
+            }
         }
     }
 
@@ -133,9 +166,19 @@ impl Session {
         Ok(self.one_mount(&mount))
     }
 
-    async fn create_mount(&self, name: &str, username: &str, settings: MountSettings) -> Result<Outcome, CliError> {
-        let request =
-            CreateMountRequest { name: name.into(), username: username.into(), settings: Some(settings.clone()) };
+    async fn create_mount(
+        &self,
+        name: &str,
+        username: &str,
+        password: String,
+        settings: MountSettings,
+    ) -> Result<Outcome, CliError> {
+        let request = CreateMountRequest {
+            name: name.into(),
+            username: username.into(),
+            settings: Some(settings.clone()),
+            password,
+        };
         let what = format!("create-mount {name}");
         let call = async |mut admin: Admin| admin.create_mount(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
@@ -153,14 +196,23 @@ impl Session {
         name: &str,
         username: Option<&str>,
         settings: &Settings,
+        lists: &ListEdits,
         clear: &[String],
     ) -> Result<Outcome, CliError> {
-        settings.check_edit(username.is_some(), clear).map_err(CliError::Usage)?;
+        let playlist = list_edit(&lists.add_playlist, &lists.remove_playlist);
+        let fallback = list_edit(&lists.add_fallback, &lists.remove_fallback);
+        let edits_list = playlist.is_some() || fallback.is_some();
+        settings.check_edit(username.is_some() || edits_list, clear).map_err(CliError::Usage)?;
+        if edits_list {
+            self.check_node_is_recent("changing one entry of a list").await?;
+        }
         let (username, clear) = (username.map(Into::into), clear.to_vec());
         self.send_mount_edit(EditMountRequest {
             settings: Some(settings.to_wire()),
             username,
             clear,
+            playlist,
+            fallback,
             ..empty_edit(name)
         })
         .await
@@ -183,9 +235,9 @@ impl Session {
         Ok(self.format_outcome(to_text, || Deletion { deleted: name.into() }))
     }
 
-    async fn reset_mount_password(&self, name: &str) -> Result<Outcome, CliError> {
+    async fn reset_mount_password(&self, name: &str, password: String) -> Result<Outcome, CliError> {
         let what = format!("reset-password {name}");
-        let request = ResetPasswordRequest { name: name.into() };
+        let request = ResetPasswordRequest { name: name.into(), password };
         let call = async |mut admin: Admin| admin.reset_password(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         self.with_password(&what, reply, render::reset)
@@ -203,8 +255,8 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let CreateMountReply { mount, password } = reply;
         let mount = mount.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the mount" })?;
-        let to_json = || json::OneMount { mount: mount.clone().into(), password: Some(password.clone()) };
-        Ok(self.format_outcome(|| render(&mount, &password), to_json))
+        let to_json = || json::OneMount { mount: mount.clone().into(), password: generated(&password) };
+        Ok(self.format_outcome(|| render(&mount, shown(&password)), to_json))
     }
 }
 

@@ -217,7 +217,9 @@ fn playing(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
 /// older than the origin's.
 fn logs(registry: &mut Registry, view: &ClusterView, names: &[&MountName], mount_logs: &MountLogs) {
     let (mut lag, mut gaps, reported) = (ByMount::new(), ByMount::new(), LogHolders::of(view));
+    let mut slow = ByMount::new();
     for &name in names {
+        slow.add(name, ConstCounter::new(mount_logs.audience().slow_count(name)));
         let live = mount_logs.get(name);
         let at_origin = view.catalog.origins.get(name).and_then(|claim| reported.on(name, claim.origin.node));
         let behind = match (at_origin, live.as_ref().and_then(|live| live.newest())) {
@@ -234,6 +236,8 @@ fn logs(registry: &mut Registry, view: &ClusterView, names: &[&MountName], mount
         "Times that a mount lost frames, or resumed after two seconds without frames",
         gaps,
     );
+    let help = "Times that a listener of a mount on this node missed audio or was dropped for being too slow";
+    registry.register("mount_slow_listeners", help, slow);
 }
 
 /// Registers the cluster health that `radioctl status` shows. Computing it scans every mount, so these metrics are

@@ -113,7 +113,7 @@ async fn password_tells_a_dj_from_a_user_of_the_same_name() {
     let user_password = add_user(&channel, "anna", "owner").await;
     admin.create_mount(create("/live.mp3")).await.unwrap();
     let dj = Some(DjInfo { name: "anna".into(), ..DjInfo::default() });
-    let created = admin.create_dj(CreateDjRequest { mount: "/live.mp3".into(), dj }).await;
+    let created = admin.create_dj(CreateDjRequest { mount: "/live.mp3".into(), dj, ..Default::default() }).await;
     let dj_password = created.unwrap().into_inner().password;
     let log_in =
         async |password: &str, mount: Option<&str>| log_in_with_password(raft, "anna", password, mount, FROM).await;

@@ -150,8 +150,10 @@ fn is_isolated() -> bool {
 
 /// The subcommands that a help text lists.
 fn subcommands(help: &str) -> Vec<&str> {
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let lines = help.lines().skip_while(|line| !["Commands:", "Streams:"].contains(line));
+    let lines = lines.take_while(|line| !["", "Global options:"].contains(line));
+    let names =
+        lines.filter_map(|line| line.strip_prefix("  ")?.split("  ").next()).flat_map(|names| names.split(", "));
     names.filter(|name| !["", "help"].contains(name)).collect()
 }
 

@@ -130,7 +130,7 @@ async fn owners_operators_and_viewers_have_their_roles_rights() {
         let settings = Some(MountSettings { title: Some("T".into()), ..MountSettings::default() });
         EditMountRequest { name: name.into(), settings, ..EditMountRequest::default() }
     };
-    let reset = |name: &str| ResetPasswordRequest { name: name.into() };
+    let reset = |name: &str| ResetPasswordRequest { name: name.into(), ..Default::default() };
     port.edit_mount(with(&operator, edit("/dj/a"))).await.unwrap();
     port.reset_password(with(&operator, reset("/dj/a"))).await.unwrap();
     assert_eq!(code(port.edit_mount(with(&operator, edit("/live"))).await), Code::PermissionDenied);

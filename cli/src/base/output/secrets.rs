@@ -34,6 +34,19 @@ const WITH_SECRETS: [&str; 20] = [
     "user reset-password",
 ];
 
+/// Stands for a password that the caller gave, and so must not reach a log.
+pub(crate) const GIVEN: &str = "YOUR-PASSWORD";
+
+/// The password of a reply, which has none unless it was generated.
+pub(crate) fn generated(password: &str) -> Option<String> {
+    (!password.is_empty()).then(|| password.to_owned())
+}
+
+/// The password of a reply, for text output.
+pub(crate) fn shown(password: &str) -> &str {
+    if password.is_empty() { GIVEN } else { password }
+}
+
 /// Gives standard output mode 600 if it is a file, and the command can print a secret.
 pub(crate) fn protect_output(line: &ArgMatches) -> Result<(), CliError> {
     let words = std::iter::successors(line.subcommand(), |(_, inner)| inner.subcommand());

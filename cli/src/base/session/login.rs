@@ -3,6 +3,7 @@
 use std::{
     io::{self, BufRead, IsTerminal, Read, Write},
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 use autoradio_proto::consent::Consent;
@@ -16,6 +17,7 @@ use tonic::{
     transport::Channel,
 };
 
+use super::Session;
 use crate::base::error::CliError;
 
 /// Credentials for a cluster that has authentication enabled.
@@ -25,9 +27,27 @@ pub(crate) struct LoginArgs {
     /// AUTORADIO_USER]
     #[arg(long, global = true, help_heading = "Global options", value_name = "NAME", conflicts_with = "socket")]
     pub(crate) user: Option<String>,
-    /// Read the password from the first line of this file
+    /// File whose first line is the password of --user
     #[arg(long, global = true, help_heading = "Global options", value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
+}
+
+/// The option of the commands that otherwise generate a password.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct NewPassword {
+    /// Read the password from the first line of this file (- for standard input) instead of generating one
+    #[arg(long, value_name = "FILE")]
+    password_from: Option<PathBuf>,
+}
+
+impl NewPassword {
+    /// The password, or an empty text if the node should generate one.
+    pub(crate) async fn read(&self, session: &Session) -> Result<String, CliError> {
+        let Some(path) = &self.password_from else { return Ok(String::new()) };
+        let password = password_from_file(path)?;
+        session.check_node_is_recent("--password-from").await?;
+        Ok(password)
+    }
 }
 
 /// Maximum length of a password typed at the prompt. This is eight times the longest password that a node accepts.
@@ -125,7 +145,10 @@ impl Login {
 fn from_file(path: &Path) -> Result<Password, CliError> {
     let wrong = |reason: String| CliError::NoPassword(format!("{}: {reason}", path.display()));
     let bytes = if path == Path::new("-") {
-        input::read(io::stdin(), FILE_BYTES_MAX)
+        // A command that asks a question starts again, and cannot read standard input twice.
+        static STANDARD_INPUT: LazyLock<io::Result<Vec<u8>>> =
+            LazyLock::new(|| input::read(io::stdin(), FILE_BYTES_MAX));
+        STANDARD_INPUT.as_ref().cloned().map_err(|error| io::Error::new(error.kind(), error.to_string()))
     } else {
         input::read_file(path, FILE_BYTES_MAX)
     };

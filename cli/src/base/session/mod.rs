@@ -37,7 +37,7 @@ use super::{
     output::{Output, OutputStyle, json::json_text},
 };
 
-/// Minimum timeout for commands that query external servers or hash many passwords.
+/// Default timeout for commands that query external servers or hash many passwords.
 const SLOW_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
@@ -56,10 +56,14 @@ pub(crate) struct Outcome {
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
     pub(crate) target: Target,
+    /// Whether an option has chosen the target.
+    pub(crate) has_own_target: bool,
     /// Credentials, if a user was specified.
     pub(crate) login: Option<Login>,
     /// Timeout of one call. It covers both connecting and waiting for the response.
     pub(crate) timeout: Duration,
+    /// Whether `--timeout` was given.
+    pub(crate) has_own_timeout: bool,
     pub(crate) output: Output,
     pub(crate) style: OutputStyle,
     /// Print each JSON document on a single line, as `status --watch` needs.
@@ -108,9 +112,16 @@ impl Session {
         }
     }
 
-    /// This session with a timeout of at least [`SLOW_COMMAND_TIMEOUT`].
+    /// The error of a command that adds `item`, after the node has reported that nothing changed.
+    pub(crate) fn exists(&self, what: &str, item: &str) -> CliError {
+        self.has_changed.store(false, Ordering::Relaxed);
+        let status = Status::already_exists(format!("{item} already exists, so nothing was changed"));
+        CliError::Rejected { what: what.into(), status }
+    }
+
+    /// This session with the timeout of a slow command, unless the user has chosen one.
     pub(crate) fn slow(&self) -> Self {
-        Self { timeout: self.timeout.max(SLOW_COMMAND_TIMEOUT), ..self.clone() }
+        Self { timeout: if self.has_own_timeout { self.timeout } else { SLOW_COMMAND_TIMEOUT }, ..self.clone() }
     }
 
     /// Connects and makes one RPC. The session's timeout covers both steps.

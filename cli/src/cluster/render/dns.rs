@@ -23,8 +23,8 @@ pub(crate) fn dns_records(records: &[DnsRecord], style: OutputStyle) -> String {
     table(style, &columns, rows) + &records.iter().map(warning).collect::<String>()
 }
 
-pub(crate) fn added_dns_record(record: &DnsRecord, changed: bool) -> String {
-    line(if changed { "Added" } else { "Already present" }, record) + &warning(record)
+pub(crate) fn added_dns_record(record: &DnsRecord) -> String {
+    line("Added", record) + &warning(record)
 }
 
 pub(crate) fn deleted_dns_records(records: &[DnsRecord]) -> String {

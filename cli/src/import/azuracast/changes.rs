@@ -189,7 +189,13 @@ pub(super) fn request(
                 let password_hash =
                     if change.changed.iter().any(|it| it == PASSWORD) { secret.clone() } else { String::new() };
                 let settings = settings_of(fields)?;
-                let dj = WantedDj { name, clear: omitted(&settings), settings: Some(settings), password_hash };
+                let dj = WantedDj {
+                    name,
+                    clear: omitted(&settings),
+                    settings: Some(settings),
+                    password_hash,
+                    ..WantedDj::default()
+                };
                 mounts.entry(&id.mount).or_default().djs.get_or_insert_default().items.push(dj);
             }
             Kind::Show => {

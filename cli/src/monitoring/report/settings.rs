@@ -36,7 +36,12 @@ const SHOWN: [&str; 24] = [
 const URLS: [&str; 4] = ["auth-remove-url", "auth-url", "relay", "url"];
 
 /// Formats the file of `radioctl export` without its free text.
-pub(super) fn without_free_text(file: Table) -> String {
+pub(super) fn without_free_text(mut file: Table) -> String {
+    // These name people, or have a part of their own in the report.
+    file.retain(|key, _| !["users", "bans", "dns", "cluster"].contains(&key));
+    for mount in file.iter_mut().filter(|(key, _)| key.starts_with('/')).filter_map(|(_, it)| it.as_table_mut()) {
+        mount.remove("listeners");
+    }
     hide_in(file).to_string()
 }
 

@@ -20,6 +20,9 @@ fn roles(user: &UserInfo) -> String {
 
 /// The result of `user add`, including the password.
 pub(crate) fn added(user: &UserInfo, password: &str) -> String {
+    if password.is_empty() {
+        return sanitize::line(&format!("Added the user {} as {}.", user.name, roles(user))) + "\n";
+    }
     let rows = [("user", user.name.clone()), ("password", password.to_owned()), ("role", roles(user))];
     format!(
         "Added the user {}. The password is shown only once; only its hash is stored.\n{}",
@@ -35,6 +38,9 @@ pub(crate) fn edited_user(user: &UserInfo) -> String {
 
 /// The result of `user reset-password`.
 pub(crate) fn password_reset(user: &UserInfo, password: &str) -> String {
+    if password.is_empty() {
+        return format!("{} has a new password; the old one no longer works.\n", sanitize::line(&user.name));
+    }
     let rows = [("user", user.name.clone()), ("password", password.to_owned())];
     format!(
         "The old password no longer works. The new one is shown only once; only its hash is stored.\n{}",

@@ -7,7 +7,7 @@ use autoradio_text::{sanitize, shell};
 
 use super::{
     library::track_table,
-    playlist_rules::{DESCRIBED, insert_rule, order, selection, times},
+    playlist_rules::{DESCRIBED, order, selection, times},
 };
 use crate::base::{
     duration,
@@ -55,10 +55,7 @@ pub(crate) fn saved_playlist(playlist: &PlaylistInfo) -> String {
         return format!("{}\nTo play it: radioctl playlist create CLOCK --clock {name},SONGS\n", details(playlist));
     }
     let mount = if playlist.mount.is_empty() { "MOUNT".into() } else { shell::quote(&playlist.mount) };
-    // `--playlist` replaces the mount's list, and inserts or a daypart alone are no programme.
-    let is_partial = insert_rule(&settings).is_some() || !times(&settings).is_empty();
-    let songs = if is_partial { "SONGS," } else { "" };
-    format!("{}\nTo play it: radioctl edit-mount {mount} --playlist {songs}{name}\n", details(playlist))
+    format!("{}\nTo play it: radioctl edit-mount {mount} --add-playlist {name}\n", details(playlist))
 }
 
 fn details(playlist: &PlaylistInfo) -> String {

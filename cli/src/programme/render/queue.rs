@@ -50,7 +50,9 @@ fn waiting(queue: &QueueReply, calendar: &Calendar, style: OutputStyle) -> Strin
 fn entries(mount: &str, queue: &QueueReply, style: OutputStyle) -> String {
     let (name, word) = (sanitize::line(mount), shell::quote(mount));
     if queue.current.is_none() && queue.upcoming.is_empty() {
-        return format!("{name} has no tracks to play. To choose some: radioctl edit-mount {word} --playlist NAME\n");
+        return format!(
+            "{name} has no tracks to play. To choose some: radioctl edit-mount {word} --add-playlist NAME\n"
+        );
     }
     let columns = [
         ("#", Column::Number),

@@ -124,7 +124,10 @@ pub(crate) fn encoder(mount: &MountInfo, password: &str, reset_hint: &str) -> St
     if let Some(icecast) = icecast_url(mount, &mount.source_url, password) {
         rows.push(("as URL", icecast));
     }
-    let once = "The password is shown only once, because only its hash is stored.";
+    let once = match password {
+        crate::base::output::secrets::GIVEN => "The password is the one that you gave. Only its hash is stored.",
+        _ => "The password is shown only once, because only its hash is stored.",
+    };
     format!(
         "\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {reset_hint}\n{}{}",
         pairs(&rows),

@@ -2,9 +2,10 @@
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Command, Compare, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest,
+    Access, Command, Compare, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest,
 };
 use autoradio_placement::{
+    ClusterView,
     routing::extra_ports::{check_http_port, check_rtmp_port},
     settings::{default_of, in_force},
 };
@@ -43,7 +44,7 @@ fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo 
         value: setting.shown(in_force(setting, configured)),
         default: default_of(setting).into(),
         is_default: configured.is_none_or(String::is_empty),
-        warning: String::new(),
+        ..SettingInfo::default()
     }
 }
 
@@ -105,58 +106,77 @@ fn inherited_server(raft: &RaftHandle, changed: Setting) -> Option<String> {
     })
 }
 
-/// Changes a setting for all nodes. An empty value selects the default.
-pub(super) async fn set(
-    context: &Context,
-    caller: &Requester,
-    name: &str,
-    value: &str,
-    expected: &IfMatch,
-) -> Result<SettingInfo, Status> {
-    let setting = Setting::from_name(name).map_err(|error| failure::invalid(error.to_string()))?;
-    let redacted = setting.shown(value);
-    if redact::is_redacted(value) {
+/// Parses a value as people type it, and returns the form to store.
+pub(crate) fn parse(setting: Setting, given: &str) -> Result<String, Status> {
+    let (name, redacted) = (setting.name(), setting.shown(given));
+    if given == redact::HIDDEN {
+        return Err(failure::invalid(format!("{name} is hidden: give its value")));
+    }
+    if redact::is_redacted(given) {
         return Err(failure::invalid(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }
-    let given = value;
-    let mut value =
-        setting.parse(given).map_err(|reason| failure::invalid(format!("{name} {redacted:?}: {reason}")))?;
-    if setting == Setting::Timezone && !value.is_empty() {
-        value = known_time_zone(&value)?;
+    let value = setting.parse(given).map_err(|reason| failure::invalid(format!("{name} {redacted:?}: {reason}")))?;
+    if setting == Setting::Timezone && !value.is_empty() { known_time_zone(&value) } else { Ok(value) }
+}
+
+/// Whether a node with these options already has this value.
+pub(crate) fn has_value(stored: &Settings, options: &Settings, setting: Setting, value: &str) -> bool {
+    match stored.get(&setting) {
+        Some(stored) => stored == value,
+        None => value.is_empty() && !options.contains_key(&setting),
     }
-    if setting == Setting::StationLogo {
-        let logo = autoradio_machine::Mount { station_logo: Some(value.clone()), ..Default::default() };
-        crate::files::check(&context.raft, &logo).map_err(failure::invalid)?;
-    }
-    if setting == Setting::CountryDatabase
-        && value.is_empty()
-        && let Some((mount, _)) = context.raft.catalog().mounts.iter().find(|(_, mount)| mount.has_country_rules())
-    {
-        return Err(failure::conflict(format!("the country rules of {mount} need the database; clear them first")));
-    }
-    if setting == Setting::CountryDatabase && !value.is_empty() {
-        let found = tokio::fs::metadata(&value).await;
-        found.map_err(|error| {
+}
+
+/// Checks a value against the rest of the configuration. `value` is the parsed form of `given`.
+pub(crate) async fn check(
+    raft: &RaftHandle,
+    view: ClusterView,
+    setting: Setting,
+    given: &str,
+    value: &str,
+) -> Result<(), Status> {
+    match setting {
+        Setting::StationLogo => {
+            let logo = autoradio_machine::Mount { station_logo: Some(value.into()), ..Default::default() };
+            crate::files::check(raft, &logo).map_err(failure::invalid)
+        }
+        Setting::CountryDatabase if value.is_empty() => {
+            match view.catalog.mounts.iter().find(|(_, mount)| mount.has_country_rules()) {
+                Some((mount, _)) => {
+                    Err(failure::conflict(format!("the country rules of {mount} need the database; clear them first")))
+                }
+                None => Ok(()),
+            }
+        }
+        Setting::CountryDatabase => tokio::fs::metadata(value).await.map(drop).map_err(|error| {
             failure::invalid(format!("cannot read {value}: {error}; put the file on each server first"))
-        })?;
+        }),
+        Setting::Nameservers => crate::dns::check_nameservers(view, given, value),
+        Setting::ExtraHttpPorts => {
+            let mut ports = value.split(',').filter_map(|port| port.parse().ok());
+            ports.try_for_each(|port| check_http_port(&view, port)).map_err(failure::invalid)
+        }
+        Setting::RtmpPort => {
+            value.parse().map_or(Ok(()), |port| check_rtmp_port(&view, port).map_err(failure::invalid))
+        }
+        _ => Ok(()),
     }
-    if setting == Setting::Nameservers {
-        crate::dns::check_nameservers(view_now(context), given, &value)?;
-    }
-    if setting == Setting::ExtraHttpPorts {
-        let view = view_now(context);
-        let mut ports = value.split(',').filter_map(|port| port.parse().ok());
-        ports.try_for_each(|port| check_http_port(&view, port)).map_err(failure::invalid)?;
-    }
-    if let Some(port) = value.parse().ok().filter(|_| setting == Setting::RtmpPort) {
-        check_rtmp_port(&view_now(context), port).map_err(failure::invalid)?;
-    }
-    let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
+}
+
+/// Stores a checked value, and returns a warning about its effects.
+pub(crate) async fn store(
+    context: &Context,
+    caller: &Requester,
+    setting: Setting,
+    value: &str,
+    expected: Option<&IfMatch>,
+) -> Result<Option<String>, Status> {
+    let put = PutRequest { key: setting.key(), value: value.to_owned().into(), ..PutRequest::default() };
     let before = context.raft.settings();
-    if expected.is_any() {
-        context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
-    } else {
+    if let Some(expected) = expected {
         put_if_unchanged(&context.raft, caller, setting, put, expected).await?;
+    } else {
+        context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     }
     // If this fails, the nodes' upkeep stores the rules later.
     if setting == Setting::Timezone
@@ -165,6 +185,30 @@ pub(super) async fn set(
         tracing::info!(%error, "cannot store the rules of the time zone");
     }
     let warning = Box::pin(crate::expiry::after_setting(context, setting, &before)).await;
-    let warning = warning.or_else(|| inherited_server(&context.raft, setting)).unwrap_or_default();
-    Ok(SettingInfo { warning, ..info(setting, &Settings::from([(setting, value)]), &Settings::new()) })
+    Ok(warning.or_else(|| inherited_server(&context.raft, setting)))
+}
+
+/// Changes a setting for all nodes. An empty value selects the default.
+pub(super) async fn set(
+    context: &Context,
+    caller: &Requester,
+    name: &str,
+    given: &str,
+    expected: &IfMatch,
+) -> Result<SettingInfo, Status> {
+    let setting = Setting::from_name(name).map_err(|error| failure::invalid(error.to_string()))?;
+    let (raft, value) = (&context.raft, parse(setting, given)?);
+    // Without this check, a viewer could test a guess of a secret.
+    let permitted = raft.read_as(caller, |machine, who| machine.permit(who, Access::Write(&setting.key(), &[]))).await;
+    permitted.map_err(|refusal| from_refusal(&refusal))?;
+    check(raft, view_now(context), setting, given, &value).await?;
+    let changed = !has_value(&mounts::current(raft).await?.settings, raft.configured_settings(), setting, &value);
+    let warning = if changed {
+        store(context, caller, setting, &value, Some(expected).filter(|it| !it.is_any())).await?
+    } else {
+        expected.check(&ETag::of_revision(raft.read(|machine| revision(machine, setting))?))?;
+        None
+    };
+    let info = info(setting, &Settings::from([(setting, value)]), &Settings::new());
+    Ok(SettingInfo { warning: warning.unwrap_or_default(), changed, ..info })
 }

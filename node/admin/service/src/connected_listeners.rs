@@ -1,4 +1,4 @@
-//! Lists, disconnects and moves a mount's listeners on all reachable nodes, for the HTTP API and the admin pages.
+//! Lists, disconnects and moves a mount's listeners on all reachable nodes, for radioctl, the HTTP API and the admin pages.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use autoradio_cluster::{caller::Requester, peer::Lane, server::ReplicationServic
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{label::node_label, nodes::eligibility::is_alive};
 use autoradio_proto::{
+    admin::{ConnectedInfo, ListConnectedReply},
     failure,
     peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action},
 };
@@ -22,21 +23,12 @@ use crate::{
 /// Timeout for one node to return all pages of its listener list.
 const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A listener who is connected now.
-#[derive(Clone, Debug)]
-pub struct ConnectedListener {
-    /// The name of the node that serves the listener.
-    pub node: String,
-    /// The listener's connection.
-    pub info: ListenerInfo,
-}
-
 impl AdminService {
     /// Lists a mount's listeners, longest connected first.
     ///
     /// # Errors
     /// The mount does not exist, or the caller may not change it. Viewers do not get the list of addresses.
-    pub async fn connected_listeners(&self, caller: &Requester, mount: &str) -> Result<Vec<ConnectedListener>, Status> {
+    pub async fn connected_listeners(&self, caller: &Requester, mount: &str) -> Result<ListConnectedReply, Status> {
         let (context, mount) = self.for_existing_mount(caller, mount).await?;
         Ok(list(&context, &mount).await)
     }
@@ -81,13 +73,16 @@ impl AdminService {
 
 /// Lists the listeners, longest connected first. A node that does not respond is skipped: it has probably died, and its
 /// listeners with it.
-pub(crate) async fn list(context: &Context, mount: &MountName) -> Vec<ConnectedListener> {
+pub(crate) async fn list(context: &Context, mount: &MountName) -> ListConnectedReply {
     let (replies, _unreachable) = request_all(context, mount, &Action::ListAfter(0)).await;
-    let mut all = Vec::new();
+    let mut all = ListConnectedReply::default();
     for (node, reply) in replies {
-        all.extend(reply.listeners.into_iter().map(|info| ConnectedListener { node: node.clone(), info }));
+        all.slow += reply.slow;
+        for ListenerInfo { id, ip, user_agent, connected_s, lag_ms } in reply.listeners {
+            all.listeners.push(ConnectedInfo { id, ip, user_agent, connected_s, node: node.clone(), lag_ms });
+        }
     }
-    all.sort_by_key(|listener| std::cmp::Reverse(listener.info.connected_s));
+    all.listeners.sort_by_key(|listener| std::cmp::Reverse(listener.connected_s));
     all
 }
 

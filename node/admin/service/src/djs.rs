@@ -2,7 +2,7 @@
 
 mod session;
 
-use autoradio_cluster::{caller::Requester, password};
+use autoradio_cluster::caller::Requester;
 use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_proto::{
     admin::{DjInfo, DjSettings, EditDjRequest},
@@ -15,7 +15,14 @@ use jiff::tz::TimeZone;
 pub use session::{DjSession, DjState};
 use tonic::Status;
 
-use super::{context::Context, if_match::IfMatch, mounts, settings::check_username, shows};
+use super::{
+    context::Context,
+    if_match::IfMatch,
+    logins::{Holder, new_password},
+    mounts,
+    settings::check_username,
+    shows,
+};
 
 /// Adds a DJ. Returns the DJ, the updated mount and the generated password.
 pub(super) async fn create(
@@ -23,16 +30,17 @@ pub(super) async fn create(
     asker: &Requester,
     name: &MountName,
     info: DjInfo,
+    given_password: String,
 ) -> Result<(DjInfo, Mount, String), Status> {
     check_username(&info.name).map_err(|reason| failure::invalid(InvalidValue::from(reason).in_field("name")))?;
-    let (password, password_hash) = password::generate()?;
+    let (password, password_hash) = new_password(Holder::Person(&info.name), given_password).await?;
     let dj = changed(Dj { password_hash, ..Dj::default() }, &info.to_settings(), &[]).map_err(failure::invalid)?;
-    let mount = mounts::change(context, asker, name, |mount| {
+    let mount = mounts::try_change(context, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
-            return Err(invalid!("{name} already has a user named {}", info.name).in_field("name"));
+            return Err(failure::exists(invalid!("{name} already has a user named {}", info.name).in_field("name")));
         }
         mount.djs.insert(info.name.clone(), dj.clone());
-        mount.check_settings()
+        mount.check_settings().map_err(failure::invalid)
     });
     let mount = mount.await?;
     Ok((describe(&mount, &info.name, &dj, false), mount, password))

@@ -4,7 +4,7 @@ use std::{fmt::Display, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    Compare, DeleteRequest, Op, PutRequest, TxnRequest,
+    Compare, DeleteRequest, Op, PutRequest, Revision, TxnRequest,
     dns::{self, DEFAULT_TTL_S, Data, Kind, Record},
 };
 use autoradio_placement::{ClusterView, nodes::host::nameservers, routing::zone};
@@ -112,21 +112,45 @@ fn invalid(error: impl Display) -> Status {
     failure::invalid(error.to_string())
 }
 
-/// Adds a record to those of its name, and returns it.
-fn add(domain: &str, records: &mut Vec<Record>, request: &AddDnsRecordRequest) -> Result<Vec<Record>, Status> {
+/// Checks that the cluster has a domain, and that a new record's name is not relative to the parent zone.
+pub(crate) fn check_new_name(name: &str, domain: &str) -> Result<(), Status> {
     if domain.is_empty() {
         return Err(failure::conflict(advise!(
             Action::SetClusterSetting.with("domain radio.example.org"),
             "the cluster has no domain; set one first"
         )));
     }
-    if let Some(name) = relative_to_parent(&request.name, domain) {
-        let (meant, doubled) = (dns::absolute(&name, domain), dns::absolute(request.name.trim(), domain));
-        return Err(invalid(format!(
-            "names are relative to {domain}, so this name would be {doubled}; write {name} for {meant}, or give the \
-             full name"
-        )));
-    }
+    let Some(relative) = relative_to_parent(name, domain) else { return Ok(()) };
+    let (meant, doubled) = (dns::absolute(&relative, domain), dns::absolute(name.trim(), domain));
+    Err(invalid(format!(
+        "names are relative to {domain}, so this name would be {doubled}; write {relative} for {meant}, or give the \
+         full name"
+    )))
+}
+
+/// Checks the new records of a name against the rest of the zone.
+pub(crate) fn check_change(view: &ClusterView, name: &str, records: &[Record]) -> Result<(), Status> {
+    let full = dns::absolute(name, &view.settings.domain);
+    let checked = zone::own_zone(view).check_change(&view.catalog.dns_records, name, records);
+    checked.map_err(|conflict| failure::conflict(format!("{full}: {conflict}")))?;
+    dns::check_records(records).map_err(|error| invalid(format!("{full}: {error}")))
+}
+
+/// Replaces the records of a name, provided that they have not changed since `revision`.
+pub(crate) fn replacement(name: &str, records: &[Record], revision: Revision) -> TxnRequest {
+    let key = dns::key(name);
+    let compare = vec![Compare::unchanged_since(key.clone(), revision)];
+    let write = if records.is_empty() {
+        Op::Delete(DeleteRequest { key, ..DeleteRequest::default() })
+    } else {
+        Op::Put(PutRequest { key, value: dns::to_json(records), ..PutRequest::default() })
+    };
+    TxnRequest { compare, success: vec![write], failure: Vec::new() }
+}
+
+/// Adds a record to those of its name, and returns it.
+fn add(domain: &str, records: &mut Vec<Record>, request: &AddDnsRecordRequest) -> Result<Vec<Record>, Status> {
+    check_new_name(&request.name, domain)?;
     let kind: Kind = request.r#type.parse().map_err(invalid)?;
     let data = Data::parse(kind, &request.value, domain).map_err(invalid)?;
     let current_ttl_s = records.iter().find(|record| record.data.kind() == kind).map(|record| record.ttl_s);
@@ -175,18 +199,8 @@ async fn change(
         let before = all.get(&name).map(|records| records.to_vec()).unwrap_or_default();
         let mut records = before.clone();
         let affected = edit(domain, &mut records)?;
-        let full = dns::absolute(&name, domain);
-        let checked = zone::own_zone(&view).check_change(all, &name, &records);
-        checked.map_err(|conflict| failure::conflict(format!("{full}: {conflict}")))?;
-        dns::check_records(&records).map_err(|error| invalid(format!("{full}: {error}")))?;
-        let key = dns::key(&name);
-        let compare = vec![Compare::unchanged_since(key.clone(), view.catalog.revision)];
-        let write = if records.is_empty() {
-            Op::Delete(DeleteRequest { key, ..DeleteRequest::default() })
-        } else {
-            Op::Put(PutRequest { key, value: dns::to_json(&records), ..PutRequest::default() })
-        };
-        let (txn, changed) = (TxnRequest { compare, success: vec![write], failure: Vec::new() }, records != before);
+        check_change(&view, &name, &records)?;
+        let (txn, changed) = (replacement(&name, &records, view.catalog.revision), records != before);
         if !changed || transact(&context.raft, caller, txn).await? {
             let view = view_now(context);
             return Ok((affected.iter().map(|record| describe(&view, &name, record)).collect(), changed));

@@ -130,7 +130,8 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
         let why = if is_intro {
             advise!(edit.with("--clear intro"), "the file is the intro of {mount}; remove the intro first")
         } else {
-            advise!(edit.with("--fallback …"), "the file is a fallback of {mount}; change the fallback first")
+            let edit = edit.with(format!("--remove-fallback {}", shell::quote(format_args!("file:{name}"))));
+            advise!(edit, "the file is a fallback of {mount}; change the fallback first")
         };
         return Err(failure::conflict(why));
     }

@@ -25,6 +25,7 @@ mod history;
 mod if_match;
 mod import_record;
 mod library;
+mod list_edits;
 mod listening;
 pub mod logins;
 mod members_and_backups;
@@ -50,7 +51,6 @@ mod visibility;
 mod zone_rules;
 
 pub use autoradio_files::data::operations::Operation;
-pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
 pub use djs::{DjSession, DjState};
 pub use episodes::DjCaller;

@@ -1,6 +1,6 @@
 //! The calls of the Admin service.
 
-use autoradio_cluster::{caller::Requester, password};
+use autoradio_cluster::caller::Requester;
 use autoradio_files::data::{LastBackup, operations};
 use autoradio_machine::{Command, MemberUpdate, Mount, MountName, NodeId, Takeover, bin::Item, hex_id};
 use autoradio_placement::{
@@ -36,7 +36,9 @@ use super::{
     error::{from_raft, from_refusal},
     files,
     if_match::IfMatch,
+    list_edits,
     listening::{accounts, bans, links},
+    logins::{Holder, new_password},
     mounts, replies, roles, settings,
     users::permit_owner,
 };
@@ -148,7 +150,7 @@ impl Admin for AdminService {
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
         aac_sibling::check(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
         extra_ports::check_source_port(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
-        let (password, password_hash) = password::generate()?;
+        let (password, password_hash) = new_password(Holder::Program, request.password).await?;
         mount.password_hash = password_hash;
         let had_music = context.raft.catalog().library.tracks.values().any(|it| it.mount.as_ref() == Some(&name));
         mounts::create(&context, &asker, &name, &mount).await?;
@@ -161,11 +163,13 @@ impl Admin for AdminService {
 
     async fn edit_mount(&self, request: Request<EditMountRequest>) -> Result<Response<MountInfo>, Status> {
         let (asker, expected) = (Requester::of(&request), IfMatch::of(&request));
-        let EditMountRequest { name, settings, username, clear, dry_run } = request.into_inner();
+        let EditMountRequest { name, settings, username, clear, dry_run, playlist, fallback } = request.into_inner();
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let settings = settings.unwrap_or_default();
         let edit = |mount: &mut Mount| -> Result<(), InvalidValue> {
+            let (mut settings, mut clear) = (settings.clone(), clear.clone());
+            list_edits::resolve(mount, [playlist.as_ref(), fallback.as_ref()], &mut settings, &mut clear)?;
             for setting in &clear {
                 settings::clear(mount, setting)?;
             }
@@ -209,7 +213,8 @@ impl Admin for AdminService {
         });
         let mount = mount.await?;
         // Only a request that sets the same fallbacks again, and changes nothing else, asks for the withheld ones.
-        if !settings.fallback.is_empty() && before.mounts.get(&name).is_some_and(|old| **old == mount) {
+        let names_fallback = !settings.fallback.is_empty() || fallback.is_some_and(|edit| !edit.add.is_empty());
+        if names_fallback && before.mounts.get(&name).is_some_and(|old| **old == mount) {
             Box::pin(crate::fallback_grants::renew(&context, &asker, &name, &mount)).await?;
         }
         let mut info = info(&context, &name, &mount);
@@ -230,13 +235,12 @@ impl Admin for AdminService {
         &self,
         request: Request<ResetPasswordRequest>,
     ) -> Result<Response<CreateMountReply>, Status> {
-        let (asker, name) = (Requester::of(&request), parse(&request.into_inner().name)?);
+        let (asker, ResetPasswordRequest { name, password }) = (Requester::of(&request), request.into_inner());
+        let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
-        let (password, hash) = password::generate()?;
+        let (password, hash) = new_password(Holder::Program, password).await?;
         let mount = mounts::change(&context, &asker, &name, |mount| {
-            mount.password_hash.clone_from(&hash);
-            // Invalidate earlier logins, which disconnects the sources that used the old password.
-            mount.logins_from = u64::try_from(context.raft.catalog().revision).unwrap_or_default() + 1;
+            settings::replace_password(mount, &hash, context.raft.catalog().revision);
             Ok(())
         });
         let mount = mount.await?;
@@ -263,10 +267,10 @@ impl Admin for AdminService {
     }
 
     async fn create_dj(&self, request: Request<CreateDjRequest>) -> Result<Response<DjReply>, Status> {
-        let (asker, CreateDjRequest { mount: name, dj }) = (Requester::of(&request), request.into_inner());
+        let (asker, CreateDjRequest { mount: name, dj, password }) = (Requester::of(&request), request.into_inner());
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
-        let (dj, mount, password) = djs::create(&context, &asker, &name, dj.unwrap_or_default()).await?;
+        let (dj, mount, password) = djs::create(&context, &asker, &name, dj.unwrap_or_default(), password).await?;
         Ok(Response::new(DjReply { dj: Some(dj), password, mount: Some(info(&context, &name, &mount)) }))
     }
 

@@ -1,6 +1,6 @@
 //! The parts of a mount change that only the daemon handles. The settings are defined in `autoradio_settings`.
 
-use autoradio_machine::Mount;
+use autoradio_machine::{Mount, Revision};
 use autoradio_proto::admin::MountSettings;
 pub(super) use autoradio_settings::clear;
 use autoradio_text::InvalidValue;
@@ -38,6 +38,12 @@ pub(super) fn word(value: &impl Serialize) -> String {
 /// Parses a unit enum variant from its serialized name.
 pub(super) fn parse_variant<T: DeserializeOwned>(variant_name: &str) -> Result<T, String> {
     serde_json::from_value(variant_name.into()).map_err(|error| error.to_string())
+}
+
+/// Sets a password, and disconnects the sources that have logged in up to `revision`.
+pub(super) fn replace_password(mount: &mut Mount, hash: &str, revision: Revision) {
+    hash.clone_into(&mut mount.password_hash);
+    mount.logins_from = u64::try_from(revision).unwrap_or_default() + 1;
 }
 
 /// A mount with default settings.

@@ -19,7 +19,9 @@ use tonic::{Request, Response, Status};
 use super::{
     context::NodeHandle,
     error::{from_raft, from_refusal},
-    grants, mounts,
+    grants,
+    logins::{Holder, new_password},
+    mounts,
     roles::{self, Role},
 };
 use crate::context::Context;
@@ -67,7 +69,7 @@ pub(super) async fn permit_owner(context: Context, asker: &Requester) -> Result<
 }
 
 /// Accepts only names that work in `etcdctl --user NAME:PASSWORD`.
-fn check_name(name: &str) -> Result<(), Status> {
+pub(crate) fn check_name(name: &str) -> Result<(), Status> {
     let plain = name.chars().all(|c| !c.is_control() && !c.is_whitespace() && c != ':');
     if name.is_empty() || name.len() > NAME_BYTES_MAX || !plain {
         let text = format!("a user name must have 1 to {NAME_BYTES_MAX} bytes and no spaces or colons");
@@ -104,23 +106,34 @@ pub(super) async fn add(
     prefix: &str,
 ) -> Result<String, Status> {
     let (password, hash) = password::generate()?;
-    add_with_hash(context, asker, name, role, prefix, hash).await.map(|()| password)
+    add_with_hash(context, asker, name, &parse_roles(role, vec![prefix.into()])?, hash).await.map(|()| password)
 }
 
-async fn add_with_hash(
+/// Returns the generated password, if any, and the hash to store.
+async fn given_or_generated(name: &str, password: String, hash: String) -> Result<(String, String), Status> {
+    if hash.is_empty() {
+        return new_password(Holder::Person(name), password).await;
+    }
+    if !password.is_empty() {
+        return Err(failure::invalid("give a password or a password hash, not both"));
+    }
+    check_given_hash(&hash).map_err(failure::invalid)?;
+    Ok((String::new(), hash))
+}
+
+pub(crate) async fn add_with_hash(
     context: &Context,
     asker: &Requester,
     name: &str,
-    role: &str,
-    prefix: &str,
+    roles: &[Role],
     hash: String,
 ) -> Result<(), Status> {
     check_name(name)?;
-    let role = Role::parse(role, prefix).map_err(failure::invalid)?;
-    context.raft.read(|machine| role.check_not_deleted(machine)).map_err(failure::invalid)?;
+    let checked = context.raft.read(|machine| roles.iter().try_for_each(|role| role.check_not_deleted(machine)));
+    checked.map_err(failure::invalid)?;
     for _ in 0..TRIES {
         let mut all = vec![AuthCommand::UserAdd { name: name.to_owned(), password_hash: Some(hash.clone()) }];
-        all.extend(context.raft.read(|machine| role.grant_commands(machine, name)));
+        context.raft.read(|machine| all.extend(roles.iter().flat_map(|role| role.grant_commands(machine, name))));
         match context.raft.propose_as(asker, Command::Auth(AuthCommand::All(all))).await {
             Ok(_) => return Ok(()),
             // Retry, because another client has just created or deleted the role.
@@ -147,7 +160,7 @@ fn not_found() -> Status {
 }
 
 /// An operator has one role for each prefix.
-fn parse_roles(role: &str, mut prefixes: Vec<String>) -> Result<Vec<Role>, Status> {
+pub(crate) fn parse_roles(role: &str, mut prefixes: Vec<String>) -> Result<Vec<Role>, Status> {
     prefixes.sort();
     prefixes.dedup();
     if prefixes.len() > PREFIXES_MAX {
@@ -165,8 +178,19 @@ fn role_commands(machine: &Machine, name: &str, user: &User, wanted: &[Role]) ->
     new.flat_map(|role| role.grant_commands(machine, name)).chain(revoked).collect()
 }
 
+/// Replaces all roles of a user.
+pub(crate) async fn set_roles(context: &Context, asker: &Requester, name: &str, wanted: &[Role]) -> Result<(), Status> {
+    let commands = context.raft.read(|machine| {
+        let user = machine.auth_user(name).ok_or_else(not_found)?;
+        let mut new = wanted.iter().filter(|role| !user.roles.contains(&role.name()));
+        new.try_for_each(|role| role.check_not_deleted(machine)).map_err(failure::invalid)?;
+        Ok::<_, Status>(role_commands(machine, name, user, wanted))
+    })?;
+    if commands.is_empty() { Ok(()) } else { change(context, asker, AuthCommand::All(commands)).await }
+}
+
 /// Applies the commands that end a user's access, and ends their API tokens and signed links unless those are kept.
-async fn lock_out(
+pub(crate) async fn lock_out(
     context: &Context,
     asker: &Requester,
     name: &str,
@@ -210,15 +234,11 @@ fn enable(machine: &Machine) -> AuthCommand {
 impl People for PeopleService {
     async fn add_user(&self, request: Request<AddUserRequest>) -> Result<Response<UserReply>, Status> {
         let asker = Requester::of(&request);
-        let AddUserRequest { name, role, prefix, password_hash } = request.into_inner();
+        let AddUserRequest { name, role, prefix, password_hash, password } = request.into_inner();
         let context = self.for_owner(&asker).await?;
-        let password = if password_hash.is_empty() {
-            add(&context, &asker, &name, &role, &prefix).await?
-        } else {
-            check_given_hash(&password_hash).map_err(failure::invalid)?;
-            add_with_hash(&context, &asker, &name, &role, &prefix, password_hash).await?;
-            String::new()
-        };
+        let roles = parse_roles(&role, vec![prefix])?;
+        let (password, hash) = given_or_generated(&name, password, password_hash).await?;
+        add_with_hash(&context, &asker, &name, &roles, hash).await?;
         Ok(Response::new(UserReply { user: user_now(&context, &name), password }))
     }
 
@@ -234,18 +254,7 @@ impl People for PeopleService {
     async fn edit_user(&self, request: Request<EditUserRequest>) -> Result<Response<UserReply>, Status> {
         let (asker, EditUserRequest { name, role, prefixes }) = (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
-        let wanted = parse_roles(&role, prefixes)?;
-        let checked = context.raft.read(|machine| {
-            let is_new = |role: &&Role| machine.auth_user(&name).is_some_and(|user| !user.roles.contains(&role.name()));
-            wanted.iter().filter(is_new).try_for_each(|role| role.check_not_deleted(machine))
-        });
-        checked.map_err(failure::invalid)?;
-        let commands =
-            context.raft.read(|machine| Some(role_commands(machine, &name, machine.auth_user(&name)?, &wanted)));
-        let commands = commands.ok_or_else(not_found)?;
-        if !commands.is_empty() {
-            change(&context, &asker, AuthCommand::All(commands)).await?;
-        }
+        set_roles(&context, &asker, &name, &parse_roles(&role, prefixes)?).await?;
         Ok(Response::new(UserReply { user: user_now(&context, &name), password: String::new() }))
     }
 
@@ -273,19 +282,14 @@ impl People for PeopleService {
         &self,
         request: Request<ResetUserPasswordRequest>,
     ) -> Result<Response<UserReply>, Status> {
-        let (asker, ResetUserPasswordRequest { name, keep_tokens, password_hash }) =
+        let (asker, ResetUserPasswordRequest { name, keep_tokens, password_hash, password }) =
             (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
             return Err(has_no_password(&name));
         }
-        let (password, password_hash) = if password_hash.is_empty() {
-            password::generate()?
-        } else {
-            check_given_hash(&password_hash).map_err(failure::invalid)?;
-            (String::new(), password_hash)
-        };
+        let (password, password_hash) = given_or_generated(&name, password, password_hash).await?;
         let reset = vec![AuthCommand::UserPassword { name: name.clone(), password_hash }];
         lock_out(&context, &asker, &name, reset, keep_tokens).await?;
         Ok(Response::new(UserReply { user, password }))

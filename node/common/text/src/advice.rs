@@ -152,7 +152,10 @@ impl Advice {
     pub fn setting(&self) -> Option<&str> {
         let mut words = self.arguments.split([' ', '=']).filter(|word| !["", "--clear"].contains(word));
         let has_setting = matches!(self.action, Action::EditMount | Action::SetClusterSetting);
-        words.next().filter(|_| has_setting).map(|word| word.trim_start_matches("--"))
+        words
+            .next()
+            .filter(|_| has_setting)
+            .map(|word| word.trim_start_matches("--").trim_start_matches("add-").trim_start_matches("remove-"))
     }
 
     /// Splits a text into its beginning and the displayed advice at its end.

@@ -101,7 +101,10 @@ impl RenditionRequest {
             Ok(RenderOutcome::InOtherFormat) => format!(
                 "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot decode it are \
                  disconnected. Use a mount in the source's format as the fallback{}",
-                Action::EditMount.on(&self.mount).with("--fallback /OTHER")
+                Action::EditMount.on(&self.mount).with(format!(
+                    "--add-fallback /OTHER --remove-fallback {}",
+                    autoradio_text::shell::quote(format_args!("file:{}", self.name))
+                ))
             ),
             Err(why) => why,
         };

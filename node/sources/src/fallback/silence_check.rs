@@ -33,10 +33,13 @@ fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
     let format = Format::of(log)?;
     let edit = Action::EditMount.on(mount);
     let fix = if format.picture_size().is_some() {
-        advise!(edit.with("--fallback file:NAME"), "Use a file or another video mount as the fallback")
+        advise!(
+            edit.with("--add-fallback file:NAME --remove-fallback silence"),
+            "Use a file or another video mount as the fallback"
+        )
     } else {
         advise!(
-            edit.with("--fallback /OTHER"),
+            edit.with("--add-fallback /OTHER --remove-fallback silence"),
             "Send MP3, AAC, Ogg, WebM or FLAC without video, or use a mount in that format as the fallback"
         )
     };
@@ -62,7 +65,7 @@ mod tests {
     #[test]
     fn problem_names_the_mount_the_fallback_the_format_and_the_fix() {
         let message = problem_with("audio/ac3", vec![1; 100]).unwrap();
-        for part in ["silence cannot play on /live", "in audio/ac3", "radioctl edit-mount /live --fallback"] {
+        for part in ["silence cannot play on /live", "in audio/ac3", "radioctl edit-mount /live --add-fallback"] {
             assert!(message.contains(part), "{message}");
         }
         let mp3 = [&[0xff, 0xfb, 0x90, 0x44][..], &[0x55; 413]].concat().repeat(4);

@@ -212,7 +212,7 @@ async fn quiet_dj_is_levelled_and_the_mounts_encoder_is_not() {
     let encoder = create(context, "/a.mp3", settings.clone()).await;
     create(context, "/b.mp3", settings).await;
     let dj = DjInfo { name: "anna".into(), ..DjInfo::default() };
-    let request = CreateDjRequest { mount: "/b.mp3".into(), dj: Some(dj) };
+    let request = CreateDjRequest { mount: "/b.mp3".into(), dj: Some(dj), ..Default::default() };
     let password = admin(context).await.create_dj(request).await.expect("the DJ is created").into_inner().password;
     let dj = MountLogin { login: basic_authorization("anna", password) };
     let quiet = encode("sine=1000:d=12,volume=0.3", "-ac 2 -b:a 64k -write_xing 0 -id3v2_version 0 -f mp3").await;

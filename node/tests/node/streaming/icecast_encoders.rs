@@ -40,7 +40,7 @@ async fn play(source: &mut TcpStream, address: SocketAddr, mount: &str) -> Strin
 
 /// Creates a DJ of `/live`, and returns the password.
 async fn create_dj(context: &Context, dj: DjInfo) -> String {
-    let request = CreateDjRequest { mount: "/live".into(), dj: Some(dj) };
+    let request = CreateDjRequest { mount: "/live".into(), dj: Some(dj), ..Default::default() };
     admin(context).await.create_dj(request).await.expect("the DJ is created").into_inner().password
 }
 

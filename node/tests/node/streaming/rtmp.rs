@@ -93,7 +93,8 @@ async fn logins_slots_and_priorities_apply_and_rejections_are_reported() {
     let own = format!("tv?pass={}", create(context, "/tv", MountSettings::default()).await.password());
     let dj = async |name: &str, from_ms| {
         let dj = Some(DjInfo { name: name.into(), priority: 5, from_ms, ..DjInfo::default() });
-        let reply = admin(context).await.create_dj(CreateDjRequest { mount: "/tv".into(), dj }).await;
+        let reply =
+            admin(context).await.create_dj(CreateDjRequest { mount: "/tv".into(), dj, ..Default::default() }).await;
         StreamKey::format("/tv", name, &reply.unwrap().into_inner().password)
     };
     for (options, key, reason) in [

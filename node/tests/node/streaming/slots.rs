@@ -20,7 +20,7 @@ fn now_ms() -> u64 {
 
 async fn add_dj(context: &Context, name: &str, slot: &str, from_ms: Option<u64>) -> MountLogin {
     let dj = DjInfo { name: name.into(), slots: vec![slot.into()], from_ms, ..DjInfo::default() };
-    let request = CreateDjRequest { mount: "/live".into(), dj: Some(dj) };
+    let request = CreateDjRequest { mount: "/live".into(), dj: Some(dj), ..Default::default() };
     let create = async || admin(context).await.create_dj(request.clone()).await.ok();
     let reply = eventually("the DJ is added", create).await.into_inner();
     MountLogin { login: basic_authorization(name, reply.password) }

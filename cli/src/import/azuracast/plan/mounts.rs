@@ -203,7 +203,7 @@ impl Planner<'_> {
             (
                 fallback.is_none() && !matches!(mount.fallback_mount.as_str(), "" | "/error.mp3"),
                 "Its fallback is not one of the station's mounts. Set one with radioctl edit-mount MOUNT \
-                --fallback MOUNT.",
+                --add-fallback MOUNT.",
             ),
             (is_own_copy, "Its fallback plays the same programme, so it is left out."),
             (

@@ -182,7 +182,13 @@ pub(in super::super) fn users(database: &Database, stations: &[&Station], notes:
             ),
             Some((role, prefix)) => {
                 let (name, password_hash) = (user.email.clone(), user.password_hash.clone());
-                let addition = Addition::User(AddUserRequest { name, role: role.into(), prefix, password_hash });
+                let addition = Addition::User(AddUserRequest {
+                    name,
+                    role: role.into(),
+                    prefix,
+                    password_hash,
+                    password: String::new(),
+                });
                 additions.push(PlannedAddition { key: Scope::Installation.key(Kind::User, &user.email), id, addition });
             }
             None => notes.about(

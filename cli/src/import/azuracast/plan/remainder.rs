@@ -57,7 +57,7 @@ impl Planner<'_> {
             (
                 !station.fallback_path.is_empty(),
                 "Backups lack the fallback file. Download it from AzuraCast, and run radioctl put-file FILE \
-                and radioctl edit-mount MOUNT --fallback file:FILE.",
+                and radioctl edit-mount MOUNT --add-fallback file:FILE.",
             ),
             (
                 station.enable_on_demand,

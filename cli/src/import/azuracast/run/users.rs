@@ -86,7 +86,12 @@ impl Import<'_> {
                 _ => {
                     let (name, password_hash) = (user.name.clone(), user.password_hash.clone());
                     people
-                        .reset_user_password(ResetUserPasswordRequest { name, password_hash, keep_tokens: true })
+                        .reset_user_password(ResetUserPasswordRequest {
+                            name,
+                            password_hash,
+                            keep_tokens: true,
+                            password: String::new(),
+                        })
                         .await
                 }
             };

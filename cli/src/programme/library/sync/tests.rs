@@ -130,13 +130,8 @@ impl Station {
         );
         let session = Session {
             target: Target::Socket(socket),
-            login: None,
             timeout: Duration::from_secs(60),
-            output: Output::Json,
-            style: OutputStyle::default(),
-            one_line: false,
-            has_changed: std::sync::Arc::default(),
-            consent: autoradio_proto::consent::Consent::Unstated,
+            ..crate::base::example::session(Output::Json)
         };
         let station = Self { root, state, session };
         files.iter().for_each(|file| station.write(file, file));

@@ -13,6 +13,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     change::{Created, Editor, Tagged, Writer, created, tagged},
+    chosen_password::{ChosenPassword, chosen_password},
     params::{MountPath, NamePath},
 };
 use crate::{
@@ -56,6 +57,8 @@ impl Dj {
 struct NewDj {
     #[schema(example = "ada")]
     name: String,
+    /// Without it, the node generates a password.
+    password: Option<String>,
     #[serde(flatten)]
     #[schema(value_type = DjSettings)]
     settings: Map<String, Value>,
@@ -75,7 +78,7 @@ struct DjChange {
 #[derive(Serialize, ToSchema)]
 struct DjWithPassword {
     dj: Dj,
-    /// It is returned only once, because only its hash is stored.
+    /// It is returned only once, because only its hash is stored. Empty if the request gave it.
     password: String,
 }
 
@@ -126,8 +129,8 @@ async fn create_dj(
     Json(new): Json<NewDj>,
 ) -> Result<Created<DjWithPassword>, Problem> {
     let dj = DjInfo::new(new.name, durations::settings(new.settings.into())?.unwrap_or_default());
-    let reply =
-        api.admin.create_dj(login.request(CreateDjRequest { mount: mount.name(), dj: Some(dj) })).await?.into_inner();
+    let request = CreateDjRequest { mount: mount.name(), dj: Some(dj), password: chosen_password(new.password)? };
+    let reply = api.admin.create_dj(login.request(request)).await?.into_inner();
     Ok(created(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
 }
 
@@ -170,11 +173,12 @@ async fn edit_dj(
     Ok(Dj::new(mount.name(), reply.dj.unwrap_or_default()).with_etag())
 }
 
-/// Generate a new password for a DJ
+/// Set or generate a new password for a DJ
 ///
 /// Their console sessions end, and an encoder that used the old password is disconnected.
 #[utoipa::path(
     post, path = "/mounts/{mount}/djs/{name}/password", tag = "djs", params(MountPath, NamePath),
+    request_body = Option<ChosenPassword>,
     responses((status = 200, description = "The DJ and their password", body = DjWithPassword))
 )]
 async fn reset_dj_password(
@@ -182,8 +186,9 @@ async fn reset_dj_password(
     Writer(login): Writer,
     Path(mount): Path<MountPath>,
     Path(dj): Path<NamePath>,
+    body: Option<Json<ChosenPassword>>,
 ) -> Result<Json<DjWithPassword>, Problem> {
-    let request = ResetDjPasswordRequest { mount: mount.name(), name: dj.name };
+    let request = ResetDjPasswordRequest { mount: mount.name(), name: dj.name, password: ChosenPassword::of(body)? };
     let reply = api.admin.reset_dj_password(login.request(request)).await?.into_inner();
     Ok(Json(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
 }

@@ -1,6 +1,6 @@
 //! The listeners who are connected now, on all nodes.
 
-use autoradio_admin::ConnectedListener;
+use autoradio_proto::admin::ConnectedInfo;
 use axum::{extract::State, http::StatusCode};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -24,12 +24,22 @@ struct Listener {
     connected_s: u64,
     /// The node that serves the listener.
     node: String,
+    /// The audio that waits at the node, because the listener has not taken it yet. It is null for HLS.
+    lag_ms: Option<u64>,
 }
 
-impl From<ConnectedListener> for Listener {
-    fn from(ConnectedListener { node, info }: ConnectedListener) -> Self {
-        Self { id: info.id, ip: info.ip, user_agent: info.user_agent, connected_s: info.connected_s, node }
+impl From<ConnectedInfo> for Listener {
+    fn from(ConnectedInfo { id, ip, user_agent, connected_s, node, lag_ms }: ConnectedInfo) -> Self {
+        Self { id, ip, user_agent, connected_s, node, lag_ms }
     }
+}
+
+#[derive(Serialize, ToSchema)]
+struct Listeners {
+    #[serde(flatten)]
+    page: Page<Listener>,
+    /// How often a listener has missed audio or was dropped for being too slow, since each node started.
+    slow: u64,
 }
 
 /// List the listeners of a mount
@@ -37,7 +47,7 @@ impl From<ConnectedListener> for Listener {
 /// `q` searches the address, the user agent and the node.
 #[utoipa::path(
     get, path = "/mounts/{mount}/listeners", tag = "listeners", params(MountPath, Paging, Search),
-    responses((status = 200, description = "The listeners, longest connected first", body = Page<Listener>))
+    responses((status = 200, description = "The listeners, longest connected first", body = Listeners))
 )]
 async fn list_listeners(
     State(api): State<Api>,
@@ -45,11 +55,12 @@ async fn list_listeners(
     Path(mount): Path<MountPath>,
     Query(paging): Query<Paging>,
     Query(search): Query<Search>,
-) -> Result<Json<Page<Listener>>, Problem> {
+) -> Result<Json<Listeners>, Problem> {
     let all = api.admin.connected_listeners(&login.requester(), &mount.name()).await?;
     let matches = search.matcher();
-    let found = all.into_iter().map(Listener::from).filter(|it| matches(&[&it.ip, &it.user_agent, &it.node]));
-    paging.page(found.collect(), |listener: &Listener| listener.id.to_string()).map(Json)
+    let found = all.listeners.into_iter().map(Listener::from).filter(|it| matches(&[&it.ip, &it.user_agent, &it.node]));
+    let page = paging.page(found.collect(), |listener: &Listener| listener.id.to_string())?;
+    Ok(Json(Listeners { page, slow: all.slow }))
 }
 
 /// Disconnect a listener

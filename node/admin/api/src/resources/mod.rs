@@ -8,6 +8,7 @@ mod backups;
 mod bans;
 mod bin;
 mod change;
+mod chosen_password;
 mod cluster;
 mod dj_tracks;
 mod djs;

@@ -12,6 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     change::{Created, Editor, Tagged, Writer, created, tagged},
+    chosen_password::{ChosenPassword, chosen_password},
     params::MountPath,
 };
 use crate::{
@@ -34,6 +35,8 @@ struct NewMount {
     name: String,
     /// The encoder's user name. The default is `source`.
     username: Option<String>,
+    /// Without it, the node generates a password.
+    password: Option<String>,
     /// A duration may also be text, such as `"2m"`.
     #[serde(default)]
     #[schema(value_type = Option<MountSettings>)]
@@ -63,7 +66,7 @@ struct ChangeQuery {
 #[derive(Serialize, ToSchema)]
 struct MountWithPassword {
     mount: MountInfo,
-    /// The encoder's password. It is returned only once, because only its hash is stored.
+    /// The encoder's password. It is returned only once, because only its hash is stored. Empty if the request gave it.
     password: String,
 }
 
@@ -97,7 +100,8 @@ async fn create_mount(
     Json(new): Json<NewMount>,
 ) -> Result<Created<MountWithPassword>, Problem> {
     let settings = durations::settings(new.settings)?;
-    let request = CreateMountRequest { name: new.name, username: new.username.unwrap_or_default(), settings };
+    let (username, password) = (new.username.unwrap_or_default(), chosen_password(new.password)?);
+    let request = CreateMountRequest { name: new.name, username, settings, password };
     Ok(created(api.admin.create_mount(login.request(request)).await?.into_inner().into()))
 }
 
@@ -130,7 +134,8 @@ async fn edit_mount(
 ) -> Result<Tagged<Mount>, Problem> {
     let MountChange { username, settings, clear } = change;
     let (settings, dry_run) = (durations::settings(settings)?, query.dry_run.unwrap_or_default());
-    let request = EditMountRequest { name: mount.name(), settings, username, clear, dry_run };
+    let request =
+        EditMountRequest { name: mount.name(), settings, username, clear, dry_run, ..EditMountRequest::default() };
     Ok(with_etag(api.admin.edit_mount(editor.request(request)).await?.into_inner()))
 }
 
@@ -145,19 +150,21 @@ async fn delete_mount(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Generate a new password for a mount
+/// Set or generate a new password for a mount
 ///
 /// Sources that logged in with the old password are disconnected.
 #[utoipa::path(
     post, path = "/mounts/{mount}/password", tag = "mounts", params(MountPath),
+    request_body = Option<ChosenPassword>,
     responses((status = 200, description = "The mount and its password", body = MountWithPassword))
 )]
 async fn reset_mount_password(
     State(api): State<Api>,
     Writer(login): Writer,
     Path(mount): Path<MountPath>,
+    body: Option<Json<ChosenPassword>>,
 ) -> Result<Json<MountWithPassword>, Problem> {
-    let request = ResetPasswordRequest { name: mount.name() };
+    let request = ResetPasswordRequest { name: mount.name(), password: ChosenPassword::of(body)? };
     Ok(Json(api.admin.reset_password(login.request(request)).await?.into_inner().into()))
 }
 

@@ -12,6 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
     change::{Created, Writer, created},
+    chosen_password::{ChosenPassword, chosen_password},
     params::{NamePath, Search},
 };
 use crate::{
@@ -43,12 +44,14 @@ struct NewUser {
     role: String,
     /// An operator's mount, or the start of the paths of their mounts, such as `/dj/`.
     prefix: Option<String>,
+    /// Without it, the node generates a password.
+    password: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
 struct UserWithPassword {
     user: UserInfo,
-    /// It is returned only once, because only its hash is stored.
+    /// It is returned only once, because only its hash is stored. Empty if the request gave it.
     password: String,
 }
 
@@ -79,8 +82,8 @@ async fn create_user(
     Writer(login): Writer,
     Json(new): Json<NewUser>,
 ) -> Result<Created<UserWithPassword>, Problem> {
-    let request =
-        AddUserRequest { name: new.name, role: new.role, prefix: new.prefix.unwrap_or_default(), ..Default::default() };
+    let (prefix, password) = (new.prefix.unwrap_or_default(), chosen_password(new.password)?);
+    let request = AddUserRequest { name: new.name, role: new.role, prefix, password, ..Default::default() };
     Ok(created(service(&api).add_user(login.request(request)).await?.into_inner().into()))
 }
 
@@ -157,9 +160,10 @@ async fn delete_user(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Generate a new password for a user
+/// Set or generate a new password for a user
 #[utoipa::path(
     post, path = "/users/{name}/password", tag = "people", params(NamePath, LockOut),
+    request_body = Option<ChosenPassword>,
     responses((status = 200, description = "The user and their password", body = UserWithPassword))
 )]
 async fn reset_user_password(
@@ -167,9 +171,10 @@ async fn reset_user_password(
     Writer(login): Writer,
     Path(user): Path<NamePath>,
     Query(query): Query<LockOut>,
+    body: Option<Json<ChosenPassword>>,
 ) -> Result<Json<UserWithPassword>, Problem> {
-    let keep_tokens = query.revoke_tokens == Some(false);
-    let request = ResetUserPasswordRequest { name: user.name, keep_tokens, ..Default::default() };
+    let (keep_tokens, password) = (query.revoke_tokens == Some(false), ChosenPassword::of(body)?);
+    let request = ResetUserPasswordRequest { name: user.name, keep_tokens, password, ..Default::default() };
     Ok(Json(service(&api).reset_user_password(login.request(request)).await?.into_inner().into()))
 }
 

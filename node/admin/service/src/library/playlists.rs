@@ -304,8 +304,8 @@ pub(crate) fn check_unused(catalog: &Catalog, name: &PlaylistName) -> Result<(),
         return Err(failure::conflict(advise!(advice, "the clock {clock} lists {name}; remove that step first")));
     }
     if let Some((mount, _)) = catalog.mounts.iter().find(|(_, it)| it.playlist.iter().any(|it| it.name == *name)) {
-        let advice = Action::EditMount.on(mount).with("--clear playlist");
-        return Err(failure::conflict(advise!(advice, "{mount} plays {name}; give it other playlists, or none")));
+        let advice = Action::EditMount.on(mount).with(format!("--remove-playlist {}", shell::quote(name.as_str())));
+        return Err(failure::conflict(advise!(advice, "{mount} plays {name}; take it off the mount first")));
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::{Context, mounts, service::parse, shows};
 pub(super) async fn get(context: &Context, request: &GetProgrammeRequest) -> Result<ProgrammeReply, Status> {
     let name: MountName = parse(&request.mount)?;
     if !mounts::find(&context.raft, &name).await?.has_playout() {
-        let advice = Action::EditMount.on(&name).with("--playlist NAME");
+        let advice = Action::EditMount.on(&name).with("--add-playlist NAME");
         return Err(failure::conflict(advise!(advice, "{name} has no playlists, and so no programme; give it one")));
     }
     let date = parse_date(&name, &request.date, &shows::clock(context).await?);

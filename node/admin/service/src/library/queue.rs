@@ -26,7 +26,7 @@ use crate::{Context, mounts, service::parse, shows};
 
 pub(super) async fn get(context: &Context, name: &MountName) -> Result<Queue, Status> {
     if !mounts::find(&context.raft, name).await?.has_playout() {
-        let advice = Action::EditMount.on(name).with("--playlist NAME");
+        let advice = Action::EditMount.on(name).with("--add-playlist NAME");
         return Err(failure::conflict(advise!(advice, "{name} has no playlists, and so no queue; give it one")));
     }
     Ok(context.playout.queue(name).await?)

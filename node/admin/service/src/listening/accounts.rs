@@ -123,7 +123,7 @@ async fn prepare(listener: NewListener) -> Result<Prepared, Status> {
 }
 
 /// The stored form of a hash from an htpasswd file.
-fn imported_hash(hash: &str) -> Result<String, InvalidValue> {
+pub(crate) fn imported_hash(hash: &str) -> Result<String, InvalidValue> {
     let is_md5 = hash.bytes().all(|byte| byte.is_ascii_hexdigit());
     let password_hash = if is_md5 { format!("{MD5_PREFIX}{}", hash.to_ascii_lowercase()) } else { hash.to_owned() };
     let account = ListenerAccount { password_hash };

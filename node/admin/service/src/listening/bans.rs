@@ -14,7 +14,7 @@ use tonic::Status;
 use super::{check_count, conflict, write};
 use crate::mounts::{ATTEMPTS_MAX, current, latest};
 
-fn target(info: &BanInfo) -> Result<BanTarget, InvalidValue> {
+pub(crate) fn target(info: &BanInfo) -> Result<BanTarget, InvalidValue> {
     match (info.network.as_str(), info.user_agent.as_str()) {
         (network, "") => BanTarget::network(network),
         ("", user_agent) => BanTarget::user_agent(user_agent),
@@ -22,7 +22,7 @@ fn target(info: &BanInfo) -> Result<BanTarget, InvalidValue> {
     }
 }
 
-fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), InvalidValue> {
+pub(crate) fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), InvalidValue> {
     let (target, ban) = (target(&info)?, Ban { added_ms: now_ms, until_ms: info.until_ms, reason: info.reason });
     if !ban.is_active(now_ms) {
         return Err(invalid!(
@@ -32,7 +32,7 @@ fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), InvalidValue> {
     ban.check().map(|()| (target, ban))
 }
 
-fn info(target: &BanTarget, ban: &Ban) -> BanInfo {
+pub(crate) fn info(target: &BanTarget, ban: &Ban) -> BanInfo {
     let (network, user_agent) = match target {
         BanTarget::Network(_) => (target.to_string(), String::new()),
         BanTarget::UserAgent(text) => (String::new(), text.to_string()),
@@ -41,7 +41,7 @@ fn info(target: &BanTarget, ban: &Ban) -> BanInfo {
 }
 
 /// Whether adding `ban` changes anything. An expired ban counts as absent.
-fn is_change(stored: &Bans, target: &BanTarget, ban: &Ban, replace: bool) -> bool {
+pub(crate) fn is_change(stored: &Bans, target: &BanTarget, ban: &Ban, replace: bool) -> bool {
     let active = stored.get(target).filter(|old| old.is_active(ban.added_ms));
     active.is_none_or(|old| replace && (old.until_ms, &old.reason) != (ban.until_ms, &ban.reason))
 }

@@ -13,7 +13,7 @@ use tonic::Status;
 use crate::error::from_raft;
 
 /// Proposes a write. Returns false if it conflicted with a concurrent change.
-async fn write(raft: &RaftHandle, caller: &Requester, write: ListWrite) -> Result<bool, Status> {
+pub(crate) async fn write(raft: &RaftHandle, caller: &Requester, write: ListWrite) -> Result<bool, Status> {
     let proposed = raft.propose_as(caller, Command::List(write)).await.map_err(|error| from_raft(&error))?;
     Ok(matches!(proposed.response, Response::Txn { succeeded: true, .. }))
 }
@@ -26,6 +26,6 @@ fn check_count(what: &str, count: usize, max: usize) -> Result<(), Status> {
     Ok(())
 }
 
-fn conflict(what: &str) -> Status {
+pub(crate) fn conflict(what: &str) -> Status {
     Status::aborted(format!("another client changed the {what} at the same time; try again"))
 }

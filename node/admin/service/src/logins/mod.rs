@@ -15,6 +15,7 @@ mod sessions;
 mod ticket;
 mod upkeep;
 
+pub(crate) use self::passwords::{Holder, hash_chosen, new_password};
 pub use authenticate::{authenticate_bearer, authenticate_cookie, authenticate_ticket};
 pub use encryption::{Unencrypted, check_encryption};
 pub use identity::{Login, LoginKind};

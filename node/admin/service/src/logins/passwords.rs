@@ -23,19 +23,44 @@ use crate::{error::from_raft, mounts};
 const PASSWORD_CHARS_MIN: usize = 12;
 /// The fewest different characters in a chosen password. It rules out a repeated key.
 const DISTINCT_CHARS_MIN: usize = 5;
+const NO_CONTROL_CHARACTERS: &str = "the new password must not contain tabs, line breaks or other control characters";
 
 fn check_choice(user: &str, password: &str) -> Result<(), Status> {
     let distinct: std::collections::BTreeSet<char> = password.chars().collect();
     let reason = if password.chars().count() < PASSWORD_CHARS_MIN {
         format!("the new password must have at least {PASSWORD_CHARS_MIN} characters; a few unrelated words work well")
     } else if distinct.iter().any(|character| character.is_control()) {
-        "the new password must not contain tabs, line breaks or other control characters".into()
+        NO_CONTROL_CHARACTERS.into()
     } else if distinct.len() < DISTINCT_CHARS_MIN || password.eq_ignore_ascii_case(user) {
         "the new password is too easy to guess; a few unrelated words work well".into()
     } else {
         return Ok(());
     };
     Err(failure::invalid(reason))
+}
+
+/// Whom a password is for.
+#[derive(Clone, Copy)]
+pub(crate) enum Holder<'a> {
+    /// A user or a DJ with this name, who can log in to the console.
+    Person(&'a str),
+    /// An encoder or a player, whose password a station often cannot change.
+    Program,
+}
+
+/// Checks and hashes a password that the caller has chosen.
+pub(crate) async fn hash_chosen(holder: Holder<'_>, password: String) -> Result<String, Status> {
+    match holder {
+        Holder::Person(name) => check_choice(name, &password)?,
+        Holder::Program if password.contains(char::is_control) => return Err(failure::invalid(NO_CONTROL_CHARACTERS)),
+        Holder::Program => {}
+    }
+    password::hash(password).await
+}
+
+/// Hashes the given password, or generates one if that is empty. Returns the generated password, if any, and the hash.
+pub(crate) async fn new_password(holder: Holder<'_>, given: String) -> Result<(String, String), Status> {
+    if given.is_empty() { password::generate() } else { Ok((String::new(), hash_chosen(holder, given).await?)) }
 }
 
 /// Stores a chosen password. Returns its hash, or `None` if the proof is no longer valid.
@@ -46,8 +71,7 @@ pub(super) async fn choose(
     password: &str,
     proof: Proof,
 ) -> Result<Option<String>, Status> {
-    check_choice(user, password)?;
-    let hash = password::hash(password.to_owned()).await?;
+    let hash = hash_chosen(Holder::Person(user), password.to_owned()).await?;
     let command = LoginCommand::ChoosePassword { user: user.to_owned(), password_hash: hash.clone(), proof };
     match raft.propose_as(caller, Command::Login(command)).await {
         Ok(_) => Ok(Some(hash)),
@@ -65,8 +89,7 @@ async fn choose_as_dj(
     password: &str,
     proof: &Proof,
 ) -> Result<Option<String>, Status> {
-    check_choice(name, password)?;
-    let hash = password::hash(password.to_owned()).await?;
+    let hash = hash_chosen(Holder::Person(name), password.to_owned()).await?;
     // The write fails if the mount has changed since it was read, and a new password ends the invitation. So only one
     // of two requests with the same proof succeeds.
     let is_proved = |dj: &Dj| match proof {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     Access, AuthRefusal, Command, Machine, Refusal,
     login::{DjInvitation, Grant, Invitation, LoginCommand, Proof, SecretHash},
@@ -126,10 +126,11 @@ impl Passwords for AdminService {
     }
 
     async fn reset_dj_password(&self, request: Request<ResetDjPasswordRequest>) -> Result<Response<DjReply>, Status> {
-        let (caller, ResetDjPasswordRequest { mount, name: dj }) = (Requester::of(&request), request.into_inner());
+        let (caller, ResetDjPasswordRequest { mount, name: dj, password }) =
+            (Requester::of(&request), request.into_inner());
         let name = service::parse(&mount)?;
         let context = self.for_mount(&caller, &name).await?;
-        let (password, hash) = password::generate()?;
+        let (password, hash) = passwords::new_password(passwords::Holder::Person(&dj), password).await?;
         let mount = mounts::try_change(&context, &caller, &name, |mount| {
             mount.djs.get_mut(&dj).ok_or_else(|| djs::no_dj(&name, &dj))?.password_hash.clone_from(&hash);
             Ok(())

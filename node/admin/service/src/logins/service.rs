@@ -76,6 +76,17 @@ async fn define_role(context: &Context, caller: &Requester, role: &Role) -> Resu
     }
 }
 
+fn check_name_is_free(context: &Context, name: &str) -> Result<(), Status> {
+    let now_ms = context.raft.clock().now_ms();
+    let has_name = |token: &ApiToken| token.name == name && token.expires_ms.is_none_or(|end_ms| now_ms < end_ms);
+    if !name.is_empty() && context.raft.catalog().logins.tokens.values().any(|token| has_name(token)) {
+        let reason =
+            autoradio_text::invalid!("an API token named {name} already exists; revoke it, or choose another name");
+        return Err(failure::exists(reason.in_field("name")));
+    }
+    Ok(())
+}
+
 fn check_token_request(name: &str, valid_s: u64) -> Result<(), Status> {
     autoradio_machine::check_addressable(name).map_err(failure::invalid)?;
     if name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
@@ -144,6 +155,7 @@ impl Logins for LoginsService {
         let (context, who) = self.for_issuer(&caller).await?;
         check_token_request(&name, valid_s)?;
         let role = Role::parse(&role, &prefix).map_err(failure::invalid)?;
+        check_name_is_free(&context, &name)?;
         define_role(&context, &caller, &role).await?;
         let (secret, created_ms) = (Secret::generate(SecretKind::ApiToken)?, context.raft.clock().now_ms());
         let expires_ms = (valid_s > 0).then(|| end_ms(created_ms, Duration::from_secs(valid_s)));

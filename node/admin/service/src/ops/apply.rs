@@ -1,30 +1,42 @@
-//! The `ApplyMounts` RPC, which brings mounts, DJs, shows, playlists, downloads, alerts and aliases to a desired state.
+//! The `ApplyMounts` RPC, which brings the configuration to a desired state.
 
 mod aliases;
+mod cluster_settings;
 mod difference;
+mod dns;
 mod downloads;
+mod hooks;
+mod listening;
 mod lists;
 mod parts;
+mod passwords;
 mod plan;
 mod report;
 #[cfg(test)]
 mod tests;
+mod users;
+mod writes;
 
 use std::collections::BTreeMap;
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Op, TxnRequest};
+use autoradio_machine::{Catalog, Compare, CompareResult, CompareTarget, DeleteRequest, Machine, Op, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
-    admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount},
+    admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
     consent::Consent,
     failure,
 };
+use autoradio_schedule::Clock;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use self::plan::{Plan, Step, invalid_mount, plan};
-use crate::{consequences, context::Context, files, mounts, shows};
+pub(super) use self::users::{Users, described_user, users_of};
+use self::{
+    plan::{Plan, Step, invalid_mount, plan},
+    writes::Writes,
+};
+use crate::{consequences, context::Context, files, mounts, roles::Role, service::view_now, shows};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -42,16 +54,34 @@ pub(super) async fn run(
         let reason = format!("{wanted} mounts exceed the limit of {APPLY_MOUNTS_MAX} per request; split the file");
         return Err(failure::invalid(reason));
     }
-    let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
-    let catalog = view.catalog.clone();
-    for wanted in request.mounts.iter_mut().filter(|wanted| wanted.follows_password) {
-        wanted.follows_password = has_other_password(&catalog, wanted).await?;
-    }
-    let has_shows = request.mounts.iter().any(|mount| mount.shows.is_some());
-    let clock = if has_shows || request.playlists.is_some() { Some(shows::clock(context).await?) } else { None };
+    let raft = &context.raft;
+    let before = ClusterView { catalog: mounts::current(raft).await?, ..view_now(context) };
+    let (catalog, options) = (before.catalog.clone(), raft.configured_settings());
+    let settings = cluster_settings::new_values(&catalog.settings, options, &request.settings)?;
+    let unchanged_settings = request.settings.len() - settings.len();
+    let view = cluster_settings::view_with(before.clone(), options, &settings);
+    let (machine, now_ms) = (raft.read(Machine::clone), context.clock.now_ms());
+    Box::pin(passwords::hash_all(&catalog, &users_of(&machine), &mut request)).await?;
+    let clock = if request.playlists.is_some() || request.mounts.iter().any(|mount| mount.shows.is_some()) {
+        let zone = autoradio_timetable::time_zone(&view.settings.zone()).await;
+        Some(Clock { zone: zone.map_err(|error| Status::unavailable(error.to_string()))?, now_ms })
+    } else {
+        None
+    };
     // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
-    let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref())).await;
-    let mut plan = planned.map_err(|error| Status::internal(error.to_string()))??;
+    let planned = spawn_blocking(move || {
+        let mut plan = plan(&view, &request, clock.as_ref())?;
+        let mut after = ClusterView { catalog: plan.after, ..view };
+        let late = plan_around_mounts(&mut after, &machine, &request, now_ms)?;
+        plan.after = after.catalog;
+        Ok::<_, Status>((plan, late))
+    });
+    let (mut plan, mut late) = planned.await.map_err(|error| Status::internal(error.to_string()))??;
+    Box::pin(cluster_settings::check_all(raft, &before, &plan.after, &settings)).await?;
+    let mut early = Writes::default();
+    cluster_settings::plan(&catalog.settings, settings, &mut early, &mut late);
+    // A caller who changes their own role or password cannot write afterwards.
+    late.steps.sort_by_key(|(write, _)| write.is_about_user());
     check_against_store(context, &catalog, &plan)?;
     if dry_run {
         plan.warnings
@@ -61,26 +91,73 @@ pub(super) async fn run(
         assign_passwords(&mut plan.mounts).await?;
     }
     let caller = &caller.with_consent(Consent::Yes);
-    let unchanged = u32::try_from(plan.unchanged).unwrap_or(u32::MAX);
+    let unchanged = u32::try_from(plan.unchanged + late.unchanged + unchanged_settings).unwrap_or(u32::MAX);
     let mut reply = ApplyMountsReply { unchanged, applies_all_kinds: true, ..ApplyMountsReply::default() };
-    match Box::pin(write_all(context, caller, &catalog, &plan, dry_run, &mut reply.changes)).await {
+    let written = async {
+        write_each(context, caller, &catalog, early, dry_run, &mut reply).await?;
+        write_all(context, caller, &catalog, &plan, dry_run, &mut reply.changes).await?;
+        write_each(context, caller, &catalog, late, dry_run, &mut reply).await
+    };
+    match Box::pin(written).await {
         Ok(()) => {}
         Err(status) if reply.changes.is_empty() => return Err(status),
         // Report the failure in the reply, because the caller needs the passwords that were already generated.
         Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
     }
     let names = plan.mounts.iter().map(|step| step.name.clone()).collect();
-    reply.warnings = plan.warnings;
+    reply.warnings.extend(plan.warnings);
     reply.warnings.extend(Box::pin(crate::expiry::after_mounts(context, names, &catalog)).await);
     Ok(reply)
 }
 
-/// Whether the mount exists with a password that was given to it, and that differs from the wanted one.
-async fn has_other_password(catalog: &Catalog, wanted: &WantedMount) -> Result<bool, Status> {
-    let mount = catalog.mounts.get(&crate::service::parse(&wanted.name)?).filter(|_| !wanted.password.is_empty());
-    let Some(mount) = mount.filter(|mount| !password::is_quick(&mount.password_hash)) else { return Ok(false) };
-    let is_same = password::check(&mount.password_hash, &wanted.password, None).await;
-    Ok(!is_same.map_err(|busy| Status::unavailable(busy.to_string()))?)
+/// Plans the listener accounts, DNS records, webhooks, bans and users. `after` has the final mounts and settings, and
+/// gets the final DNS records.
+fn plan_around_mounts(
+    after: &mut ClusterView,
+    machine: &Machine,
+    request: &ApplyMountsRequest,
+    now_ms: u64,
+) -> Result<Writes, Status> {
+    let (mut writes, prune) = (Writes::default(), request.prune);
+    for mount in &request.mounts {
+        listening::plan_accounts(&after.catalog, mount, prune, &mut writes)?;
+    }
+    if let Some(wanted) = &request.dns {
+        dns::plan(after, &wanted.items, prune, &mut writes)?;
+    }
+    if let Some(wanted) = &request.hooks {
+        hooks::plan(&after.catalog, &wanted.items, prune, &mut writes)?;
+    }
+    if let Some(wanted) = &request.bans {
+        listening::plan_bans(&after.catalog, &wanted.items, prune, now_ms, &mut writes)?;
+    }
+    if let Some(wanted) = &request.users {
+        let check_role = |role: &Role| match role {
+            Role::Operator(path) if request.mounts.iter().any(|mount| mount.name == *path) => Ok(()),
+            role => role.check_not_deleted(machine),
+        };
+        users::plan(&users_of(machine), &wanted.items, prune, check_role, &mut writes)?;
+    }
+    Ok(writes)
+}
+
+async fn write_each(
+    context: &Context,
+    caller: &Requester,
+    catalog: &Catalog,
+    writes: Writes,
+    dry_run: bool,
+    reply: &mut ApplyMountsReply,
+) -> Result<(), Status> {
+    for (write, mut changes) in writes.steps {
+        if dry_run {
+            changes.iter_mut().for_each(|change| change.password.clear());
+        } else {
+            reply.warnings.extend(write.run(context, caller, catalog).await?);
+        }
+        reply.changes.append(&mut changes);
+    }
+    Ok(())
 }
 
 /// Checks what the catalog does not show: the uploaded files.

@@ -3,18 +3,54 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::{
-    Alert, Catalog, Mount, MountName,
+    Alert, Catalog, Mount, MountName, Setting,
+    dns::{DEFAULT_TTL_S, Record},
     library::{Download, Playlist, PlaylistName, TrackId},
 };
 use autoradio_placement::mounts::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
-    ApplyMountsRequest, PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs,
-    WantedDownload, WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    ApplyMountsRequest, NewListener, PlaylistContent, SettingValue, ShowSettings, WantedAlert, WantedAlerts,
+    WantedAliases, WantedBans, WantedDj, WantedDjs, WantedDnsRecord, WantedDnsRecords, WantedDownload, WantedDownloads,
+    WantedHooks, WantedListeners, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows, WantedUsers,
 };
 use autoradio_settings::Resource;
 
-use crate::aliases;
+use super::{
+    apply::{Users, described_user},
+    hooks,
+};
+use crate::{aliases, listening::bans};
 
+pub(super) fn whole_cluster(catalog: &Catalog, users: &Users, domain: &str, now_ms: u64) -> ApplyMountsRequest {
+    // A trial is the state of one cluster, and no part of a station.
+    let settings = catalog.settings.iter().filter(|(setting, value)| **setting != Setting::Trial && !value.is_empty());
+    let settings = settings.map(|(it, value)| SettingValue { name: it.name().into(), value: it.shown(value) });
+    let users = users.iter().filter_map(|(name, user)| described_user(name, user));
+    let bans = catalog.bans.iter().filter(|(_, ban)| ban.is_active(now_ms));
+    let records = catalog.dns_records.iter().flat_map(|(name, records)| record_sets(name, records, domain));
+    ApplyMountsRequest {
+        settings: settings.collect(),
+        users: Some(WantedUsers { items: users.collect() }),
+        hooks: Some(WantedHooks { items: catalog.hooks.iter().map(hooks::exported).collect() }),
+        dns: Some(WantedDnsRecords { items: records.collect() }),
+        bans: Some(WantedBans { items: bans.map(|(target, ban)| bans::info(target, ban)).collect() }),
+        ..export(catalog)
+    }
+}
+
+fn record_sets(name: &str, records: &[Record], domain: &str) -> Vec<WantedDnsRecord> {
+    let mut sets = BTreeMap::<String, WantedDnsRecord>::new();
+    for record in records {
+        let kind = record.data.kind().to_string();
+        let empty = || WantedDnsRecord { name: name.into(), r#type: kind.clone(), ..WantedDnsRecord::default() };
+        let set = sets.entry(kind.clone()).or_insert_with(empty);
+        set.values.push(record.data.display(domain));
+        set.ttl_s = Some(record.ttl_s).filter(|ttl_s| *ttl_s != DEFAULT_TTL_S);
+    }
+    sets.into_values().collect()
+}
+
+/// The mounts, with all that belongs to them or to their programme, and the alerts.
 pub(super) fn export(catalog: &Catalog) -> ApplyMountsRequest {
     let names = TrackNames::new(catalog);
     let alert = |alert: &Alert| WantedAlert { id: Some(alert.id), settings: Some(alert.read()) };
@@ -71,6 +107,8 @@ fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount
         let track = show.track().map(|id| names.of(id).unwrap_or_else(|| id.to_string()));
         ShowSettings { track, ..autoradio_schedule::settings(mount, show) }
     });
+    let accounts = names.catalog.accounts.get(name).into_iter().flat_map(|accounts| accounts.keys());
+    let listeners = accounts.map(|name| NewListener { name: name.clone(), ..NewListener::default() });
     let mut settings = mount.read();
     // A file that omits this setting turns it on for a new mount with playlists.
     settings.convert_sources = (mount.convert_sources || !mount.playlist.is_empty()).then_some(mount.convert_sources);
@@ -80,6 +118,7 @@ fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount
         settings: Some(settings),
         djs: Some(WantedDjs { items: djs.collect() }),
         shows: Some(WantedShows { items: shows.collect(), clear: Vec::new() }),
+        listeners: Some(WantedListeners { items: listeners.collect() }),
         ..WantedMount::default()
     }
 }

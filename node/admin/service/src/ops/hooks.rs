@@ -15,19 +15,30 @@ use crate::{
     settings::{parse_variant, word},
 };
 
+/// Stands for a part of a URL that may be secret.
+pub(super) const OMITTED: char = '…';
+
 /// Describes a webhook without the secrets in its URL.
 pub(super) fn info(context: &Context, hook: &Hook) -> HookInfo {
+    let last_delivery = context.http.reporter.ledger.now().hooks.get(&hook.id).map(|it| delivery_info(context, it));
+    HookInfo { url: hook_url::shown(&hook.url), last_delivery, ..exported(hook) }
+}
+
+/// Describes a webhook for a file. A URL that has lost any part contains [`OMITTED`], so that nobody applies the rest.
+pub(super) fn exported(hook: &Hook) -> HookInfo {
+    let shown = hook_url::shown(&hook.url);
     HookInfo {
         id: hook.id,
         event: word(&hook.event),
-        url: hook_url::shown(&hook.url),
+        url: if shown == hook.url || shown.contains(OMITTED) { shown } else { format!("{shown}?{OMITTED}") },
         method: if hook.uses_get { "get" } else { "post" }.into(),
         mount: hook.mount.as_ref().map(ToString::to_string),
-        last_delivery: context.http.reporter.ledger.now().hooks.get(&hook.id).map(|it| delivery_info(context, it)),
+        last_delivery: None,
     }
 }
 
-pub(super) async fn add(context: &Context, asker: &Requester, wanted: &HookInfo) -> Result<HookInfo, Status> {
+/// The webhook that a request describes. The caller checks that its mount exists.
+pub(super) fn parse(id: u64, wanted: &HookInfo) -> Result<Hook, Status> {
     let event = parse_variant(&wanted.event).map_err(failure::invalid)?;
     let (url, is_template) = hook_url::parse(&wanted.url).map_err(failure::invalid)?;
     let uses_get = match wanted.method.as_str() {
@@ -39,13 +50,22 @@ pub(super) async fn add(context: &Context, asker: &Requester, wanted: &HookInfo)
     if wanted.mount.is_some() && matches!(event, Topic::NodeDown | Topic::NodeUp) {
         return Err(failure::invalid("the events of nodes belong to no mount; leave the mount out"));
     }
+    let mount = wanted.mount.as_deref().map(crate::service::parse).transpose()?;
+    Ok(Hook { id, event, url, is_template, uses_get, mount })
+}
+
+/// Whether two webhooks send the same events to the same URL.
+pub(super) fn is_duplicate(hook: &Hook, other: &Hook) -> bool {
+    (&hook.event, &hook.url, &hook.mount) == (&other.event, &other.url, &other.mount)
+}
+
+pub(super) async fn add(context: &Context, asker: &Requester, wanted: &HookInfo) -> Result<HookInfo, Status> {
     let add = |catalog: &Catalog| {
-        let mount = wanted.mount.as_ref().map(|name| existing_mount(catalog, name)).transpose()?;
-        if let Some(same) = catalog.hooks.iter().find(|it| it.event == event && it.url == url && it.mount == mount) {
+        let hook = parse(unused_id(catalog, catalog.hooks.iter().map(|hook| hook.id)), wanted)?;
+        wanted.mount.as_ref().map(|name| existing_mount(catalog, name)).transpose()?;
+        if let Some(same) = catalog.hooks.iter().find(|other| is_duplicate(&hook, other)) {
             return Err(failure::exists(format!("hook {} already has this event and URL", same.id)));
         }
-        let id = unused_id(catalog, catalog.hooks.iter().map(|hook| hook.id));
-        let hook = Hook { id, event, url: url.clone(), is_template, uses_get, mount };
         Ok((Hook::list_to_json(&[&catalog.hooks, std::slice::from_ref(&hook)].concat()), hook))
     };
     Ok(info(context, &edit_list(&context.raft, asker, HOOKS_KEY, add).await?))

@@ -13,9 +13,9 @@ mod receivers;
 use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
     ApplyMountsReply, ApplyMountsRequest, CheckDryRunReply, CheckDryRunRequest, DeleteHookRequest, DoctorReply,
-    DoctorRequest, EventsRequest, ExportRequest, HookInfo, ListDjDigestsReply, ListDjDigestsRequest, ListHooksReply,
-    ListHooksRequest, ReadImportRecordReply, ReadImportRecordRequest, TestHookRequest, WriteImportRecordReply,
-    WriteImportRecordRequest, ops_server::Ops,
+    DoctorRequest, EventsRequest, ExportRequest, HookInfo, ListConnectedReply, ListConnectedRequest,
+    ListDjDigestsReply, ListDjDigestsRequest, ListHooksReply, ListHooksRequest, ReadImportRecordReply,
+    ReadImportRecordRequest, TestHookRequest, WriteImportRecordReply, WriteImportRecordRequest, ops_server::Ops,
 };
 use tonic::{Request, Response, Status};
 
@@ -61,9 +61,19 @@ impl Ops for AdminService {
         hooks::test(&self.for_owner(&Requester::of(&request)).await?, request.get_ref().id).await.map(Response::new)
     }
 
+    async fn list_connected(
+        &self,
+        request: Request<ListConnectedRequest>,
+    ) -> Result<Response<ListConnectedReply>, Status> {
+        self.connected_listeners(&Requester::of(&request), &request.get_ref().mount).await.map(Response::new)
+    }
+
     async fn export(&self, request: Request<ExportRequest>) -> Result<Response<ApplyMountsRequest>, Status> {
-        let catalog = crate::mounts::latest(&self.for_owner(&Requester::of(&request)).await?.raft).await;
-        let exported = tokio::task::spawn_blocking(move || export::export(&catalog)).await;
+        let raft = self.for_owner(&Requester::of(&request)).await?.raft;
+        let catalog = crate::mounts::latest(&raft).await;
+        let (users, settings, now_ms) = (raft.read(apply::users_of), raft.settings(), raft.clock().now_ms());
+        let export = move || export::whole_cluster(&catalog, &users, &settings.domain, now_ms);
+        let exported = tokio::task::spawn_blocking(export).await;
         exported.map(Response::new).map_err(|error| Status::internal(error.to_string()))
     }
 

@@ -2,7 +2,7 @@
 
 use autoradio_http::panel::rules::Listener;
 use autoradio_machine::MountName;
-use autoradio_proto::peer::{ListenerInfo, listeners_request::Action};
+use autoradio_proto::{admin::ConnectedInfo, peer::listeners_request::Action};
 use tonic::Status;
 
 use super::PanelRequest;
@@ -10,8 +10,8 @@ use crate::connected_listeners;
 
 /// Lists the listeners on all nodes, longest connected first.
 pub(super) async fn list(call: &PanelRequest, mount: &MountName) -> Vec<Listener> {
-    let listener = |ListenerInfo { id, ip, user_agent, connected_s }| Listener { id, ip, user_agent, connected_s };
-    connected_listeners::list(&call.context, mount).await.into_iter().map(|it| listener(it.info)).collect()
+    let listener = |ConnectedInfo { id, ip, user_agent, connected_s, .. }| Listener { id, ip, user_agent, connected_s };
+    connected_listeners::list(&call.context, mount).await.listeners.into_iter().map(listener).collect()
 }
 
 /// Disconnects or moves listeners. Returns how many were affected.

@@ -60,7 +60,7 @@ fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Moun
         Some(format!(
             "{name} does not play its fallback {other}, because {protected} has listener rules. To pass that audio on, \
              an owner must set the fallback again{}.",
-            Action::EditMount.on(name).with("--fallback MOUNT")
+            Action::EditMount.on(name).with(format!("--add-fallback {}", autoradio_text::shell::quote(other)))
         ))
     });
     closed.into_iter().chain(fallbacks)

@@ -311,9 +311,13 @@ impl Chunks {
         Some(joined)
     }
 
+    pub(super) fn count_after(&self, number: u64) -> u64 {
+        self.newest.saturating_sub(number)
+    }
+
     /// The chunk after `number`, or `None` if it has not been sealed yet.
     pub(super) fn after(&self, number: u64) -> Result<Option<Chunk>, Lagged> {
-        let behind = self.newest.saturating_sub(number);
+        let behind = self.count_after(number);
         let Some(back) = usize::try_from(behind).ok().filter(|b| *b <= self.chunks.len()) else {
             return Err(Lagged { behind });
         };

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{oneshot, watch};
 use tracing_mutex::stdsync::Mutex;
 
-use super::Grant;
+use super::{Grant, backlog::Backlog};
 
 /// Listeners per response. A page stays under a megabyte, and holds the registry's lock only briefly.
 pub const PAGE_SIZE: usize = 1_000;
@@ -44,6 +44,8 @@ pub struct Session {
     /// How the listener was admitted. `None` if the mount had no access rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<Arc<Grant>>,
+    #[serde(skip)]
+    pub backlog: Backlog,
 }
 
 impl Session {
@@ -54,7 +56,14 @@ impl Session {
         if truncated.len() < user_agent.len() {
             user_agent = truncated.into();
         }
-        Self { id: fastrand::u64(1..1 << ID_BITS), ip: ip.to_canonical(), user_agent, since_ms: now_ms(), grant: None }
+        Self {
+            id: fastrand::u64(1..1 << ID_BITS),
+            ip: ip.to_canonical(),
+            user_agent,
+            since_ms: now_ms(),
+            grant: None,
+            backlog: Backlog::default(),
+        }
     }
 
     /// Records how the listener was admitted.
@@ -63,9 +72,16 @@ impl Session {
         Self { grant, ..self }
     }
 
-    fn info(&self) -> ListenerInfo {
+    fn info(&self, bits_per_s: u64) -> ListenerInfo {
         let connected_s = now_ms().saturating_sub(self.since_ms) / 1_000;
-        ListenerInfo { id: self.id, ip: self.ip.to_string(), user_agent: self.user_agent.to_string(), connected_s }
+        let lag_ms = Some(self.backlog.lag_ms(bits_per_s));
+        ListenerInfo {
+            id: self.id,
+            ip: self.ip.to_string(),
+            user_agent: self.user_agent.to_string(),
+            connected_s,
+            lag_ms,
+        }
     }
 }
 
@@ -100,6 +116,7 @@ pub struct Audience(Arc<List>);
 struct List {
     entries: Mutex<BTreeMap<Key, Entry>>,
     command_sent: watch::Sender<()>,
+    slow_counts: Mutex<BTreeMap<MountName, u64>>,
 }
 
 /// Guard for a listener's registry entry. Dropping it removes the entry. Awaiting it returns the first command that is
@@ -168,14 +185,29 @@ impl Audience {
         self.0.command_sent.subscribe()
     }
 
-    /// One page of a mount's listeners, with ids greater than `after`.
+    /// Counts a listener who has missed audio or was dropped for being too slow.
+    pub fn count_slow(&self, mount: &MountName) {
+        *self.0.slow_counts.lock().expect(UNPOISONED).entry(mount.clone()).or_default() += 1;
+    }
+
     #[must_use]
-    pub fn list(&self, mount: &MountName, after: u64) -> ListenersReply {
+    pub fn slow_count(&self, mount: &MountName) -> u64 {
+        self.0.slow_counts.lock().expect(UNPOISONED).get(mount).copied().unwrap_or(0)
+    }
+
+    /// One page of a mount's listeners, with ids greater than `after`. `bits_per_s` is the mount's bit rate.
+    #[must_use]
+    pub fn list(&self, mount: &MountName, after: u64, bits_per_s: u64) -> ListenersReply {
         let range = (Excluded((mount.clone(), after)), Included((mount.clone(), u64::MAX)));
-        let info = |(_, entry): (_, &Entry)| (!entry.is_probe).then(|| entry.session.info());
-        let listeners: Vec<_> =
-            self.0.entries.lock().expect(UNPOISONED).range(range).filter_map(info).take(PAGE_SIZE).collect();
-        ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, ..ListenersReply::default() }
+        let session = |(_, entry): (_, &Entry)| (!entry.is_probe).then(|| entry.session.clone());
+        let sessions: Vec<_> =
+            self.0.entries.lock().expect(UNPOISONED).range(range).filter_map(session).take(PAGE_SIZE).collect();
+        ListenersReply {
+            more: sessions.len() == PAGE_SIZE,
+            listeners: sessions.iter().map(|session| session.info(bits_per_s)).collect(),
+            slow: if after == 0 { self.slow_count(mount) } else { 0 },
+            ..ListenersReply::default()
+        }
     }
 
     /// Disconnects the listener with this id. Returns the number of listeners found: 0 or 1.

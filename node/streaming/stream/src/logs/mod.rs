@@ -3,6 +3,7 @@
 //! Start with [`MountLogs`], the registry, and [`LiveMount`], the state of one mount.
 
 mod awake_clock;
+mod backlog;
 mod burst;
 mod chunks;
 mod grant;
@@ -18,6 +19,7 @@ mod replication_state;
 mod shows;
 
 pub use awake_clock::AwakeClock;
+pub use backlog::Backlog;
 pub use burst::Burst;
 pub use chunks::{BurstPart, Chunk, Lagged, ListenerStart};
 pub use grant::{Departure, Grant, Proof};

@@ -102,7 +102,11 @@ impl ReplicationService for Replication {
             Status::unimplemented("this node's version does not support the requested listener action")
         })?;
         Ok(match action {
-            Action::ListAfter(after) => self.ctx.logs.audience().list(&mount, after),
+            Action::ListAfter(after) => {
+                let bits_per_s =
+                    self.ctx.logs.get(&mount).map_or(0, |live| live.with_log(|log| log.bitrate_bits_per_s()));
+                self.ctx.logs.audience().list(&mount, after, bits_per_s)
+            }
             Action::Kill(id) => ListenersReply {
                 affected: self.ctx.logs.audience().disconnect(&mount, id),
                 ..ListenersReply::default()

@@ -14,6 +14,7 @@ const FILE: &str = "interface.txt";
 const HEADER: &str =
     "# The interface of the latest release. scripts/record-release writes it, and docs/testing.md explains it.\n";
 const SEPARATOR: &str = " => ";
+const COMMAND_HEADINGS: [&str; 7] = ["Commands", "Streams", "Programme", "Listeners", "Records", "Cluster", "People"];
 
 type Facts = BTreeSet<String>;
 
@@ -189,14 +190,15 @@ fn holds(current: &Facts, fact: &str) -> bool {
 fn help_facts(help: &str) -> Facts {
     let (mut facts, mut in_commands) = (Facts::new(), false);
     for line in help.lines() {
-        let (indent, mut words) =
+        let (indent, words) =
             (line.len() - line.trim_start().len(), line.split([' ', ',', '[']).filter(|it| !it.is_empty()));
         if indent == 0 && !line.is_empty() {
-            in_commands = line == "Commands:";
+            in_commands = COMMAND_HEADINGS.contains(&line.trim_end_matches(':'));
         } else if indent == 2 && line.starts_with("  -") || indent == 6 && line.trim_start().starts_with("--") {
             facts.extend(words.take_while(|word| word.starts_with('-')).map(str::to_owned));
         } else if indent == 2 && in_commands {
-            facts.extend(words.next().map(str::to_owned));
+            let names = line.trim_start().split("  ").next().unwrap_or_default();
+            facts.extend(names.split(", ").map(str::to_owned));
         }
     }
     let variables = help.split("[env:").skip(1).filter_map(|rest| rest.trim_start().split([']', '=']).next());

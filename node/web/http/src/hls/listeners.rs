@@ -184,6 +184,7 @@ impl HlsListeners {
             ip: it.ip.to_string(),
             user_agent: it.user_agent.clone(),
             connected_s: it.since.elapsed().as_secs(),
+            lag_ms: None,
         };
         let range = (mount.clone(), after.saturating_add(1))..=(mount.clone(), u64::MAX);
         page.listeners.extend(self.lock().counted.range(range).take(PAGE_SIZE).map(info));

@@ -62,7 +62,7 @@ impl DisconnectReason {
             Self::Killed => tracing::info!(%mount, "listener disconnected by an operator or an access rule"),
             Self::Closed => tracing::debug!(%mount, "listener closed the connection"),
             Self::TooSlow(why) => {
-                ctx.metrics.slow_listeners_total.inc();
+                count_slow(ctx, mount);
                 tracing::info!(%mount, "listener dropped for being too slow: {why}");
             }
             Self::NoSource if ctx.logs.isolation().is_starved(mount) => {
@@ -77,6 +77,12 @@ impl DisconnectReason {
             }
         }
     }
+}
+
+/// Counts a listener who has missed audio or is dropped for being too slow.
+pub(crate) fn count_slow(ctx: &Context, mount: &MountName) {
+    ctx.metrics.slow_listeners_total.inc();
+    ctx.logs.audience().count_slow(mount);
 }
 
 /// The resources that a listener holds while it is connected.

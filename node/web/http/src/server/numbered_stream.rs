@@ -144,12 +144,18 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
         if intro.is_none() { live.with_log(|log| reader.backlog(log)).saturating_sub(delay) } else { Duration::ZERO };
     let [delay_s, timeout_s, skip_s] = [delay, profile.player_timeout, skip].map(|time| time.as_secs_f64());
     push_line(&mut unsent, &Opening { nodes, delay_s, timeout_s, skip_s });
+    session.backlog.set_socket(request.stream.socket());
     let kicked = async {
         // Ignore moves: the web player plays only the mount that it was set up for.
         while let ListenerCommand::MoveTo(_) = ctx.logs.audience().register(&mount, session.clone()).await {}
     };
     tokio::select! {
-        sent = send(ctx, &mut request, &live, (reader, profile), intro, unsent) => return sent,
+        sent = send(ctx, &mut request, &live, (reader, profile), intro, unsent, &session.backlog) => {
+            if matches!(sent, Err(ConnectionError::TimedOut { .. })) {
+                super::listener::count_slow(ctx, &mount);
+            }
+            return sent;
+        }
         () = ctx.handover.frozen.cancelled() => return Ok(()),
         () = kicked => {}
     }
@@ -242,6 +248,7 @@ async fn send(
     (mut reader, profile): (ChunkReader, LatencyProfile),
     intro: Option<IntroRequest>,
     mut unsent: Vec<u8>,
+    backlog: &autoradio_stream::logs::Backlog,
 ) -> Result<(), ConnectionError> {
     if let Some(intro) = intro {
         // Boxed, so that the memory for the intro is freed while the listener stays connected.
@@ -254,7 +261,7 @@ async fn send(
     loop {
         let progress = reader.video_progress();
         let Ok(chunk) = live.with_log(|log| reader.next(log)) else {
-            ctx.metrics.slow_listeners_total.inc();
+            super::listener::count_slow(ctx, mount);
             return Ok(());
         };
         let (has_chunk, silent) = (chunk.is_some(), live.idle_for().unwrap_or_default().min(joined.elapsed()));
@@ -266,7 +273,9 @@ async fn send(
             None if has_waited && silent + profile.player_timeout < AUDIO_TIMEOUT => unsent.extend(HEARTBEAT),
             None => {}
         }
+        backlog.begin_write(live.with_log(|log| reader.backlog(log)));
         write(request, &mut unsent).await?;
+        backlog.end_write();
         has_waited = !has_chunk;
         if has_chunk {
             continue;

@@ -45,7 +45,7 @@ async function connectedCard({ page, mount: { name } }) {
   });
   const refresh = async () => {
     const q = search.value.trim();
-    const { items, total } = await api.get(mountPath(name, "listeners"), {
+    const { items, total, slow } = await api.get(mountPath(name, "listeners"), {
       query: { q: q || null, limit: LISTENERS_LOADED },
       signal: page.signal,
     });
@@ -56,7 +56,8 @@ async function connectedCard({ page, mount: { name } }) {
       total > items.length
         ? `. The list shows the ${formatNumber(items.length)} longest connections; search for others`
         : "";
-    setText(count, `${plural(total, "listener")}${q ? " found" : ""}${cut}`);
+    const slowness = slow > 0 ? `. A listener has been too slow for the stream ${plural(slow, "time")}` : "";
+    setText(count, `${plural(total, "listener")}${q ? " found" : ""}${cut}${slowness}`);
   };
   /** @type {{element: HTMLElement, update: (rows: Api.Listener[]) => void}} */
   const listeners = table({
@@ -66,6 +67,12 @@ async function connectedCard({ page, mount: { name } }) {
       { label: "Address", sort: listener => listener.ip, cell: listener => h("code", {}, listener.ip) },
       { label: "Player", wide: true, sort: listener => listener.user_agent, cell: listener => listener.user_agent },
       { label: "Server", cell: listener => listener.node },
+      {
+        label: "Lag",
+        numeric: true,
+        sort: listener => listener.lag_ms ?? -1,
+        cell: ({ lag_ms }) => (typeof lag_ms === "number" ? `${(lag_ms / 1000).toFixed(1)} s` : "HLS"),
+      },
       {
         label: "Connected",
         numeric: true,

@@ -203,7 +203,12 @@ pub(super) fn plan_alerts(
                 .map_err(|reason| subject.rejected(reason))?
                 .map(|at| unmatched.remove(at)),
         };
-        let base = before.clone().unwrap_or_else(|| alerts::blank(&after));
+        let base = before.clone().unwrap_or_else(|| {
+            let blank = alerts::blank(&after);
+            // Keep the file's id, so that the file still names this alert when its URL is redacted.
+            let id = wanted.id.filter(|id| after.alerts.iter().all(|other| other.id != *id));
+            Alert { id: id.unwrap_or(blank.id), ..blank }
+        });
         let alert = alerts::changed(&after, &base, settings, &omitted(settings));
         let alert = alert.map_err(|status| subject.rejected(failure::message(&status)))?;
         if alert == base {

@@ -12,7 +12,7 @@ use tonic::Status;
 
 use super::{
     difference,
-    report::{Report, Subject, check_unique},
+    report::{Report, Subject, changed_password, check_unique},
 };
 use crate::{
     djs,
@@ -47,7 +47,20 @@ impl Parts<'_> {
             self.plan_shows(mount, shows, clock, report)?;
         }
         mount.settle_dj_times(&before);
+        self.require_accounts(mount, wanted, report);
         Ok(())
+    }
+
+    /// As with `listener add`, a new account closes the mount, unless the request says otherwise.
+    fn require_accounts(&self, mount: &mut Mount, wanted: &WantedMount, report: &mut Report) {
+        let mut accounts = wanted.listeners.iter().flat_map(|listeners| &listeners.items);
+        let has_new = accounts.any(|account| self.view.catalog.account(self.name, &account.name).is_none());
+        let is_stated = wanted.settings.as_ref().is_some_and(|settings| settings.require_account.is_some());
+        if has_new && !is_stated && !mount.require_account {
+            mount.require_account = true;
+            let setting = SettingChange { name: "require-account".into(), old: String::new(), new: "true".into() };
+            report.change_mount(self.name, setting);
+        }
     }
 
     fn subject<'a>(&'a self, kind: &'static str, name: &'a str) -> Subject<'a> {
@@ -56,7 +69,7 @@ impl Parts<'_> {
 
     fn plan_djs(&self, mount: &mut Mount, wanted: &[WantedDj], report: &mut Report) -> Result<(), Status> {
         check_unique(wanted.iter().map(|dj| self.subject("dj", &dj.name)), str::to_owned)?;
-        for WantedDj { name, settings, password_hash, clear } in wanted {
+        for WantedDj { name, settings, password_hash, clear, .. } in wanted {
             let (subject, settings) = (self.subject("dj", name), settings.clone().unwrap_or_default());
             check_username(name).map_err(|reason| subject.rejected(reason))?;
             if *name == mount.username {
@@ -85,7 +98,7 @@ impl Parts<'_> {
             let old = before.as_ref().map_or_else(DjSettings::default, Dj::read);
             let mut changes = difference::of_settings(&old, &dj.read());
             if before.as_ref().is_some_and(|before| before.password_hash != dj.password_hash) {
-                changes.push(SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() });
+                changes.push(changed_password());
             }
             let change = subject.saved(before.is_some(), changes);
             report

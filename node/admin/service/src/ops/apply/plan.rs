@@ -1,8 +1,9 @@
-//! Plans a request. Everything is validated in its final state, so the order in the request does not matter.
+//! Plans the mounts and their programme. Everything is validated in its final state, so the order in the request does
+//! not matter.
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_machine::{Alert, Catalog, Mount, MountName};
+use autoradio_machine::{Alert, Catalog, Mount, MountName, OriginKind};
 use autoradio_placement::{
     ClusterView,
     failover::{fallback, transcode},
@@ -10,7 +11,7 @@ use autoradio_placement::{
     routing::{extra_ports, relay_address},
 };
 use autoradio_proto::{
-    admin::{ApplyMountsRequest, MountChange, MountSettings, SettingChange, WantedMount},
+    admin::{ApplyMountsRequest, MountChange, MountSettings, WantedMount},
     failure,
 };
 use autoradio_schedule::Clock;
@@ -24,9 +25,9 @@ use super::{
     downloads::{self, DownloadStep},
     lists::{self, PlaylistStep},
     parts::Parts,
-    report::Report,
+    report::{Report, changed_password},
 };
-use crate::{service::parse, settings};
+use crate::{service::parse, settings, users::check_given_hash};
 
 /// The planned change to one mount, with its DJs and shows.
 pub(super) struct Step {
@@ -84,22 +85,18 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
         let mut mount = plan_mount(view, &name, wanted, &request.known_settings, &mut report)?;
         let parts = Parts { view, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
         parts.plan(&mut mount, wanted, &mut report)?;
-        unchanged += report.unchanged;
-        warnings.append(&mut report.warnings);
         let has_new_password = present.is_some() && wanted.follows_password;
         if has_new_password {
-            let settings = vec![SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() }];
-            report.changes.push(MountChange {
-                name: name.to_string(),
-                action: "change".into(),
-                settings,
-                ..MountChange::default()
-            });
+            report.change_mount(&name, changed_password());
         }
+        set_password_hash(view, &name, &mut mount, &wanted.password_hash, &mut report)?;
+        unchanged += report.unchanged;
+        warnings.append(&mut report.warnings);
         if !report.changes.is_empty() {
             mount.check_settings().map_err(|reason| invalid_mount(&name, reason))?;
             after.catalog.mounts.insert(name.clone(), Arc::new(mount.clone()));
-            let password = (present.is_none() || has_new_password).then(|| wanted.password.clone());
+            let needs_password = (present.is_none() && wanted.password_hash.is_empty()) || has_new_password;
+            let password = needs_password.then(|| wanted.password.clone());
             mounts.push(Step { name, mount: Some(mount), password, changes: report.changes });
         }
     }
@@ -137,7 +134,41 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
 
 /// A file with only such lists has no list of mounts.
 fn has_other_lists(request: &ApplyMountsRequest) -> bool {
-    request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some() || request.aliases.is_some()
+    let ApplyMountsRequest { playlists, downloads, alerts, aliases, settings, users, hooks, dns, bans, .. } = request;
+    playlists.is_some()
+        || downloads.is_some()
+        || alerts.is_some()
+        || aliases.is_some()
+        || !settings.is_empty()
+        || users.is_some()
+        || hooks.is_some()
+        || dns.is_some()
+        || bans.is_some()
+}
+
+/// An empty hash changes nothing.
+fn set_password_hash(
+    view: &ClusterView,
+    name: &MountName,
+    mount: &mut Mount,
+    hash: &str,
+    report: &mut Report,
+) -> Result<(), Status> {
+    if hash.is_empty() || hash == mount.password_hash {
+        return Ok(());
+    }
+    check_given_hash(hash).map_err(|reason| invalid_mount(name, reason))?;
+    if !view.catalog.mounts.contains_key(name) {
+        hash.clone_into(&mut mount.password_hash);
+        return Ok(());
+    }
+    settings::replace_password(mount, hash, view.catalog.revision);
+    report.change_mount(name, changed_password());
+    let origin = view.catalog.origins.get(name).map(|claim| &claim.origin);
+    if origin.is_some_and(|origin| origin.kind() == OriginKind::Encoder && origin.dj.is_empty()) {
+        report.warnings.push(format!("The new password disconnects the encoder of {name}."));
+    }
+    Ok(())
 }
 
 /// The mount with its own wanted settings.
@@ -153,7 +184,9 @@ fn plan_mount(
         name.check_not_reserved().map_err(|reason| invalid_mount(name, reason))?;
     }
     let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
-    if present.is_some() && wanted.settings.is_none() && (wanted.djs.is_some() || wanted.shows.is_some()) {
+    let has_lists = wanted.djs.is_some() || wanted.shows.is_some() || wanted.listeners.is_some();
+    let has_parts = has_lists || !wanted.password_hash.is_empty();
+    if present.is_some() && wanted.settings.is_none() && has_parts {
         report.unchanged += 1;
         return Ok(old);
     }

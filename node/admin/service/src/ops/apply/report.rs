@@ -1,13 +1,14 @@
 //! Collects what a request changes, for its reply.
 
+use autoradio_machine::MountName;
 use autoradio_proto::admin::{MountChange, SettingChange};
 use autoradio_text::Message;
 use tonic::Status;
 
-/// One DJ, show, playlist, download, alert or alias of a request.
+/// An item of a request, other than a mount.
 #[derive(Clone, Copy)]
 pub(super) struct Subject<'a> {
-    /// The mount of a DJ, a show or a download.
+    /// The mount that it belongs to, if any.
     pub(super) mount: &'a str,
     pub(super) kind: &'static str,
     pub(super) name: &'a str,
@@ -30,11 +31,25 @@ impl Subject<'_> {
         format!("{place}{kind} {name:?}: {text}")
     }
 
+    /// Like [`Self::rejected`], for the error of a check that a command shares.
+    pub(super) fn failed(self, status: &Status) -> Status {
+        self.rejected(autoradio_proto::failure::message(status))
+    }
+
     pub(super) fn rejected(self, reason: impl Into<Message>) -> Status {
         let reason: Message = reason.into();
         let text = self.about(&format!("nothing was changed, because {}", reason.reason));
         autoradio_proto::failure::invalid(Message { reason: text, ..reason })
     }
+}
+
+/// A change of one value, or nothing if both are equal.
+pub(super) fn changed(name: &str, old: String, new: String) -> Option<SettingChange> {
+    (old != new).then(|| SettingChange { name: name.into(), old, new })
+}
+
+pub(super) fn changed_password() -> SettingChange {
+    SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() }
 }
 
 /// The changes that one write makes, and the number of listed items that stay as they are.
@@ -43,6 +58,20 @@ pub(super) struct Report {
     pub(super) changes: Vec<MountChange>,
     pub(super) unchanged: usize,
     pub(super) warnings: Vec<String>,
+}
+
+impl Report {
+    /// Adds a setting to the change of the mount itself, which comes first.
+    pub(super) fn change_mount(&mut self, name: &MountName, setting: SettingChange) {
+        match self.changes.first_mut().filter(|change| change.kind.is_empty()) {
+            Some(change) => change.settings.push(setting),
+            None => {
+                let (name, action) = (name.to_string(), "change".into());
+                self.changes.insert(0, MountChange { name, action, settings: vec![setting], ..MountChange::default() });
+                self.unchanged = self.unchanged.saturating_sub(1);
+            }
+        }
+    }
 }
 
 /// Rejects a list in which two items have the same name.

@@ -41,7 +41,7 @@ impl Progress {
             }
             BurstPart::End(number) => (self.number, self.burst_at) = (number, None),
             BurstPart::Evicted => {
-                ctx.metrics.slow_listeners_total.inc();
+                super::count_slow(ctx, listening.live().name());
                 self.rejoins = true;
             }
         }

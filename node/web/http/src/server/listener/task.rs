@@ -47,6 +47,7 @@ pub(crate) async fn serve(
 ) -> Result<(), ConnectionError> {
     let ctx = delivery.context();
     let is_probe = listener.progress.player.is_probe;
+    listener.progress.session.backlog.set_socket(stream.socket());
     let may_be_row = !is_probe && matches!(stream, Transport::Plain(_));
     let ended = loop {
         let mut attendance = listener.attendance.take();
@@ -118,7 +119,9 @@ impl Listener {
         let Self { mount, listening, progress, joined_at, is_transcoder, .. } = self;
         let (ctx, mut checked_at) = (delivery.context(), Instant::now());
         loop {
+            progress.session.backlog.begin_write(audio_after(ctx, listening, progress.number));
             write(stream, progress).await?;
+            progress.session.backlog.end_write();
             if checked_at.elapsed() >= LIVENESS_INTERVAL {
                 checked_at = Instant::now();
                 if stream.socket().as_ref().is_some_and(liveness::is_gone) {
@@ -149,13 +152,23 @@ impl Listener {
                 Some(chunk) if progress.can_follow(&chunk) => progress.queue_next(&chunk),
                 Some(_) => return Err(DisconnectReason::FormatChanged),
                 None => {
-                    ctx.metrics.slow_listeners_total.inc();
+                    super::count_slow(ctx, mount);
                     progress.rejoins = true;
                 }
             }
             is_usual = true;
         }
     }
+}
+
+/// About how much audio follows chunk `number`.
+fn audio_after(ctx: &Context, listening: &ListenerHandle, number: u64) -> Duration {
+    let chunks = u32::try_from(listening.count_after(number)).unwrap_or(u32::MAX);
+    if chunks == 0 {
+        return Duration::ZERO;
+    }
+    let mount = ctx.raft.with_catalog(|catalog| catalog.mounts.get(listening.live().name()).cloned());
+    autoradio_stream::logs::LatencyProfile::of(mount.as_deref()).write_interval * chunks
 }
 
 /// Waits for the chunk that follows chunk `number`. `held` decides how long to keep waiting. Returns `None` if the

@@ -125,6 +125,11 @@ impl ListenerHandle {
         }
     }
 
+    /// How many chunks follow chunk `number`.
+    pub fn count_after(&self, number: u64) -> u64 {
+        self.live.feeds.feed(self.delivery).chunks.lock().expect(UNPOISONED).count_after(number)
+    }
+
     /// Whether `number` is the newest chunk and the mount has not ended.
     pub fn is_newest(&self, number: u64) -> bool {
         !self.sealed.with_value(|sealed| sealed.ended)
