@@ -61,7 +61,7 @@ impl admin_server::Admin for MockDaemon {
     async fn set_setting(&self, request: Request<SetSettingRequest>) -> RpcResult<SettingInfo> {
         let SetSettingRequest { name, value } = request.into_inner();
         let is_default = value.is_empty();
-        Ok(Response::new(SettingInfo { name, value, is_default, changed: true, ..SettingInfo::default() }))
+        Ok(Response::new(SettingInfo { name, value, is_default, ..SettingInfo::default() }))
     }
     async fn set_drained(&self, _: Request<SetDrainedRequest>) -> RpcResult<SetDrainedReply> {
         Ok(Response::new(SetDrainedReply {}))

@@ -16,7 +16,7 @@ make_image() {
     # The part "start" is timed, so it has to install ffmpeg as a user does.
     if [[ ${parts[*]} == start ]]; then variant+=-bare; else installed+=,ffmpeg; fi
     # Hosts have no way out: what they install later is in a repository within the image.
-    local offered='icecast2 etcd-server nginx-light systemd-resolved ffmpeg' lock
+    local offered='icecast2 etcd-server nginx-light systemd-resolved ffmpeg python3-apt' lock
     IMAGE=$CACHE/$suite$variant-$(sha256sum <scripts/hosts/image.sh | cut -c 1-8)
     install -d -m 700 "$CACHE"
     exec {lock}>"$CACHE/lock"

@@ -82,14 +82,17 @@ fn dns_table(WantedDnsRecord { name, r#type: kind, values, ttl_s }: &WantedDnsRe
     ])
 }
 
+/// Networks and user agents.
+type Targets<'a> = (Vec<&'a str>, Vec<&'a str>);
+
 /// One table for all bans with the same end and reason.
 fn ban_tables(bans: &[BanInfo]) -> Vec<Table> {
-    let mut groups = BTreeMap::<_, (Vec<&str>, Vec<&str>)>::new();
+    let mut groups = BTreeMap::<_, Targets<'_>>::new();
     for ban in bans {
         let (networks, agents) = groups.entry((ban.until_ms, ban.reason.as_str())).or_default();
         if ban.network.is_empty() { agents.push(&ban.user_agent) } else { networks.push(&ban.network) }
     }
-    let table = |((until_ms, reason), (networks, agents)): ((Option<u64>, &str), (Vec<&str>, Vec<&str>))| {
+    let table = |((until_ms, reason), (networks, agents)): ((Option<u64>, &str), Targets<'_>)| {
         let until = until_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok());
         let until = until.map(|until| until.to_string()).unwrap_or_default();
         table_of([

@@ -163,18 +163,20 @@ impl Session {
         let call = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
         let warning = Some(info.warning.clone()).filter(|warning| !warning.is_empty());
-        let is_new_backup = name == autoradio_machine::Setting::Backup.name() && !info.value.is_empty() && info.changed;
+        // A node before 1.2 does not tell.
+        let changed = info.changed != Some(false);
+        let is_new_backup = name == autoradio_machine::Setting::Backup.name() && !info.value.is_empty() && changed;
         let first_backup = if is_new_backup { self.first_backup(&info.value).await } else { String::new() };
         let message = || {
             let warning = warning.iter().map(|text| format!("! {}.\n", self.style.wrap(&sanitize::line(text), 2)));
-            let when = if info.changed { "now" } else { "already" };
+            let when = if changed { "now" } else { "already" };
             let done = format!("{} is {when} {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
             done + &warning.collect::<String>() + &first_backup
         };
         Ok(self.format_outcome(message, || OneSetting {
             setting: info.clone().into(),
             warning: warning.clone(),
-            changed: info.changed,
+            changed,
         }))
     }
 

@@ -48,6 +48,7 @@ fn words(clause: &str) -> impl Iterator<Item = &str> {
 fn check_command(text: &str) -> Result<(), String> {
     let value = |word| match word {
         "MOUNT" | "PATH" | "{}" => "/a.mp3",
+        "TIME" if text.contains("--record") => "30d",
         "TIME" => "2s",
         "URL" => "http://a.test/",
         "N" => "1",

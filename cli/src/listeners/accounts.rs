@@ -18,7 +18,7 @@ use crate::base::{
     exit::Exit,
     input,
     output::json::Deletion,
-    session::{Admin, Outcome, Session, login},
+    session::{Admin, Outcome, Session},
 };
 
 /// Maximum size of an htpasswd file. It is enough for the cluster's limit of 100,000 accounts with the longest names.
@@ -112,7 +112,7 @@ impl Session {
         password_file: Option<&Path>,
         replace: bool,
     ) -> Result<Outcome, CliError> {
-        let password = password_file.map(login::password_from_file).transpose()?.unwrap_or_default();
+        let password = password_file.map(|file| self.new_password_from(file)).transpose()?.unwrap_or_default();
         let listener = NewListener { name: name.into(), password, ..NewListener::default() };
         let reply = self.add_listeners(mount, vec![listener], replace).await?;
         let Some(added) = reply.added.first() else {

@@ -40,7 +40,7 @@ fn to_text(mount: &str, reply: &ListConnectedReply, style: OutputStyle) -> Strin
         ("PLAYER", Column::Truncated),
     ];
     let row = |listener: &ConnectedInfo| {
-        let lag = listener.lag_ms.map_or_else(|| "HLS".into(), |ms| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100));
+        let lag = listener.lag_ms.map_or_else(|| "-".into(), |ms| format!("{}.{} s", ms / 1_000, ms % 1_000 / 100));
         let connected = duration::show(Duration::from_secs(listener.connected_s));
         vec![listener.ip.clone(), listener.node.clone(), connected, lag, listener.user_agent.clone()]
     };

@@ -42,7 +42,7 @@ impl Session {
     }
 
     pub(crate) async fn set_password(&self, name: &str, file: Option<&Path>) -> Result<Outcome, CliError> {
-        let password = file.map_or_else(|| login::prompt_new_password(name), login::password_from_file)?;
+        let password = file.map_or_else(|| login::prompt_new_password(name), |file| self.new_password_from(file))?;
         let request = SetUserPasswordRequest { name: name.into(), password };
         let call = async |mut passwords: Passwords| passwords.set_user_password(request).await;
         self.call(&format!("user set-password {name}"), Effect::Changes, call).await?;

@@ -11,7 +11,7 @@ fn endless_input_is_refused_with_its_limit() {
         ("import -", 2, "limit of 16 MiB"),
         ("restore /dev/zero", 1, "no socket"),
         ("status --server 127.0.0.1:1 --cacert /dev/zero", 1, "limit of 1 MiB"),
-        ("status --user anna --password-file /dev/zero", 5, "limit of 64 KiB"),
+        ("status --server 127.0.0.1:1 --user anna --password-file /dev/zero", 5, "limit of 64 KiB"),
     ] {
         let output = Command::new("/bin/sh")
             .args(["-c", r#"ulimit -v 1000000 && exec "$0" "$@""#, env!("CARGO_BIN_EXE_radioctl")])

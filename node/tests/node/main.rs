@@ -29,3 +29,4 @@ mod trust;
 mod upgrade;
 mod walls;
 mod watchdog;
+mod whole_cluster;

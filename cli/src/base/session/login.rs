@@ -40,11 +40,23 @@ pub(crate) struct NewPassword {
     password_from: Option<PathBuf>,
 }
 
+impl Session {
+    /// Reads the file of `--password-from`.
+    pub(crate) fn new_password_from(&self, path: &Path) -> Result<String, CliError> {
+        if path == Path::new("-") && self.login.as_ref().is_some_and(|login| login.is_from_standard_input) {
+            return Err(CliError::Usage(
+                "only one of --password-file and --password-from can read standard input".into(),
+            ));
+        }
+        password_from_file(path)
+    }
+}
+
 impl NewPassword {
     /// The password, or an empty text if the node should generate one.
     pub(crate) async fn read(&self, session: &Session) -> Result<String, CliError> {
         let Some(path) = &self.password_from else { return Ok(String::new()) };
-        let password = password_from_file(path)?;
+        let password = session.new_password_from(path)?;
         session.check_node_is_recent("--password-from").await?;
         Ok(password)
     }
@@ -61,6 +73,7 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 pub(crate) struct Login {
     user: String,
     password: Password,
+    is_from_standard_input: bool,
 }
 
 impl std::fmt::Debug for Login {
@@ -112,7 +125,7 @@ impl Login {
             (None, None) => Password::from_text(&prompt_password(&user)?)
                 .ok_or_else(|| CliError::NoPassword("nothing was entered".into()))?,
         };
-        Ok(Self { user, password })
+        Ok(Self { user, password, is_from_standard_input: file == Some(Path::new("-")) })
     }
 
     /// Returns `(user, password)`.

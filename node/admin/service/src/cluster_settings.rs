@@ -210,5 +210,5 @@ pub(super) async fn set(
         None
     };
     let info = info(setting, &Settings::from([(setting, value)]), &Settings::new());
-    Ok(SettingInfo { warning: warning.unwrap_or_default(), changed, ..info })
+    Ok(SettingInfo { warning: warning.unwrap_or_default(), changed: Some(changed), ..info })
 }

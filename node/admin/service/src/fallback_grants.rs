@@ -14,13 +14,19 @@ fn is_withheld(catalog: &Catalog, player: &MountName, fallback: &MountName) -> b
     )
 }
 
-/// Allows the withheld fallbacks of a mount, if the caller is an owner. The store decides on a fallback when it is
+/// Allows those of the `named` fallbacks that are withheld, if the caller is an owner. The store decides on a fallback when it is
 /// added, so those are removed and added again.
-pub(crate) async fn renew(context: &Context, asker: &Requester, name: &MountName, mount: &Mount) -> Result<(), Status> {
+pub(crate) async fn renew(
+    context: &Context,
+    asker: &Requester,
+    name: &MountName,
+    mount: &Mount,
+    named: &[String],
+) -> Result<(), Status> {
     let (raft, asker) = (&context.raft, &asker.with_consent(Consent::Yes));
     let catalog = raft.catalog();
-    let withheld =
-        Vec::from_iter(mount.fallback_mounts().filter(|it| is_withheld(&catalog, name, it)).map(ToString::to_string));
+    let withheld = mount.fallback_mounts().filter(|it| is_withheld(&catalog, name, it)).map(ToString::to_string);
+    let withheld = Vec::from_iter(withheld.filter(|fallback| named.iter().any(|it| it.trim() == fallback)));
     if withheld.is_empty()
         || !raft.read_as(asker, |it, who| Ok(it.is_owner(who))).await.map_err(|it| from_refusal(&it))?
     {

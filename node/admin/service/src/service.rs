@@ -213,9 +213,9 @@ impl Admin for AdminService {
         });
         let mount = mount.await?;
         // Only a request that sets the same fallbacks again, and changes nothing else, asks for the withheld ones.
-        let names_fallback = !settings.fallback.is_empty() || fallback.is_some_and(|edit| !edit.add.is_empty());
-        if names_fallback && before.mounts.get(&name).is_some_and(|old| **old == mount) {
-            Box::pin(crate::fallback_grants::renew(&context, &asker, &name, &mount)).await?;
+        let named = fallback.map_or(settings.fallback, |edit| edit.add);
+        if !named.is_empty() && before.mounts.get(&name).is_some_and(|old| **old == mount) {
+            Box::pin(crate::fallback_grants::renew(&context, &asker, &name, &mount, &named)).await?;
         }
         let mut info = info(&context, &name, &mount);
         info.warnings.extend(Box::pin(crate::expiry::after_mounts(&context, vec![name], &before)).await);

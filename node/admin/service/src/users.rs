@@ -88,7 +88,7 @@ fn user_now(context: &Context, name: &str) -> Option<UserInfo> {
     context.raft.read(|machine| machine.auth_user(name).map(|user| info(name, user)))
 }
 
-async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> Result<(), Status> {
+pub(crate) async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> Result<(), Status> {
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
@@ -178,15 +178,14 @@ fn role_commands(machine: &Machine, name: &str, user: &User, wanted: &[Role]) ->
     new.flat_map(|role| role.grant_commands(machine, name)).chain(revoked).collect()
 }
 
-/// Replaces all roles of a user.
-pub(crate) async fn set_roles(context: &Context, asker: &Requester, name: &str, wanted: &[Role]) -> Result<(), Status> {
-    let commands = context.raft.read(|machine| {
+/// The commands that replace all roles of a user.
+pub(crate) fn commands_for_roles(context: &Context, name: &str, wanted: &[Role]) -> Result<Vec<AuthCommand>, Status> {
+    context.raft.read(|machine| {
         let user = machine.auth_user(name).ok_or_else(not_found)?;
         let mut new = wanted.iter().filter(|role| !user.roles.contains(&role.name()));
         new.try_for_each(|role| role.check_not_deleted(machine)).map_err(failure::invalid)?;
-        Ok::<_, Status>(role_commands(machine, name, user, wanted))
-    })?;
-    if commands.is_empty() { Ok(()) } else { change(context, asker, AuthCommand::All(commands)).await }
+        Ok(role_commands(machine, name, user, wanted))
+    })
 }
 
 /// Applies the commands that end a user's access, and ends their API tokens and signed links unless those are kept.
@@ -254,7 +253,10 @@ impl People for PeopleService {
     async fn edit_user(&self, request: Request<EditUserRequest>) -> Result<Response<UserReply>, Status> {
         let (asker, EditUserRequest { name, role, prefixes }) = (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
-        set_roles(&context, &asker, &name, &parse_roles(&role, prefixes)?).await?;
+        let commands = commands_for_roles(&context, &name, &parse_roles(&role, prefixes)?)?;
+        if !commands.is_empty() {
+            change(&context, &asker, AuthCommand::All(commands)).await?;
+        }
         Ok(Response::new(UserReply { user: user_now(&context, &name), password: String::new() }))
     }
 

@@ -6,8 +6,16 @@ const SCHEMAS: &str = include_str!("schemas.txt");
 /// The last migration of 0.23.9.
 pub(crate) const LAST_BEFORE_0_24: &str = "Version20260807193430";
 /// Any further column of these tables may decide who has access, or what plays.
-const DECIDING_TABLES: [&str; 5] =
-    ["station_mounts", "station_playlists", "station_playlist_group", "station_schedules", "station_streamers"];
+const DECIDING_TABLES: [&str; 8] = [
+    "station_mounts",
+    "station_playlists",
+    "station_playlist_group",
+    "station_schedules",
+    "station_streamers",
+    "users",
+    "user_has_role",
+    "role_permissions",
+];
 /// The known values of the columns that decide that.
 const VALUES: [(&str, &str, &str); 9] = [
     ("station", "backend_type", "liquidsoap none"),

@@ -138,7 +138,7 @@ impl Check<'_> {
             checked.map_err(|error| error.to_string().into())
         });
         let has_track = catalog.library.fetched_track(download).is_some();
-        let known = Version::of(&download.state, !has_track || self.scope != Scope::Changes);
+        let known = Version::of(download, !has_track || self.scope != Scope::Changes, now_ms);
         let url_at = |time_ms| download.url_at(local_time(&zone, time_ms));
         let next = air_times(&catalog, download, &zone, &(now_ms..now_ms + LEAD_MS + 1)).into_keys().next();
         if let Some(url) = next.map(url_at).filter(|url| *url != url_at(now_ms)) {

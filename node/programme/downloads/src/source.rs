@@ -5,7 +5,8 @@ mod tests;
 
 use std::{io, time::UNIX_EPOCH};
 
-use autoradio_machine::library::DownloadState;
+use autoradio_machine::library::{Download, DownloadState};
+use autoradio_text::duration::HOUR_MS;
 use data_encoding::HEXLOWER;
 use hyper::header;
 use sha2::{Digest, Sha256};
@@ -39,12 +40,25 @@ pub(crate) struct Version {
     episode_hash: String,
     /// Whether the file is wanted even if it is this version.
     is_wanted: bool,
+    /// When this version was last seen; `None` if that may be long ago.
+    seen_ms: Option<u64>,
 }
 
 impl Version {
-    pub(crate) fn of(state: &DownloadState, is_wanted: bool) -> Self {
+    pub(crate) fn of(download: &Download, is_wanted: bool, now_ms: u64) -> Self {
+        let state = &download.state;
+        let interval_ms = download.interval_s().map(|seconds| u64::from(seconds) * 1_000);
+        let interval_ms =
+            interval_ms.filter(|ms| *ms <= HOUR_MS && state.error.is_empty() && !state.episode_hash.is_empty());
+        let seen_ms = interval_ms.map(|ms| now_ms.saturating_sub(ms).max(state.fetched_ms));
         let validators = Validators { etag: state.etag.clone(), last_modified: state.last_modified.clone() };
-        Self { url_hash: state.url_hash.clone(), validators, episode_hash: state.episode_hash.clone(), is_wanted }
+        Self {
+            url_hash: state.url_hash.clone(),
+            validators,
+            episode_hash: state.episode_hash.clone(),
+            is_wanted,
+            seen_ms,
+        }
     }
 
     fn of_response(response: &Response, now_ms: u64) -> Self {
@@ -168,8 +182,8 @@ pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u6
         if feed::is_document(&start) {
             return Err(DownloadError::NotAudio);
         }
-        // After an earlier check, a file that differs has appeared since. One that does not keeps its age.
-        let appeared_ms = modified_ms(&response).or((!known.episode_hash.is_empty()).then_some(now_ms));
+        // A file that differs has appeared since the last check. One that does not keeps its age.
+        let appeared_ms = modified_ms(&response).or(known.seen_ms);
         Ok(Some(ArrivingFile { response, start, published_ms: episode.published_ms(appeared_ms, now_ms)? }))
     };
     let file = open.await.map_err(|error| DownloadError::Episode(Box::new(error)))?;

@@ -114,8 +114,12 @@ impl Deck {
         unanchored_at: Option<u64>,
     ) -> u64 {
         let first = self.due_frame(logged, due_ms, unanchored_at);
-        let returning = self.programme().filter(|it| logged.is_none_or(|logged| logged.sender != it.id));
-        let entered = returning.map(|programme| programme.frame_on_return(first, due_ms));
+        let entered = self.programme().and_then(|programme| {
+            let entered = programme.frame_on_return(first, due_ms);
+            // A run-up that continues the log must not lose a frame to rounding.
+            let continues = logged.is_some_and(|logged| logged.sender == programme.id);
+            (!continues || entered > first + programme.format.frames(Duration::from_secs(1))).then_some(entered)
+        });
         entered.filter(|frame| self.is_ready(*frame, START_LEAD)).unwrap_or(first)
     }
 

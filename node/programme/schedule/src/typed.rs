@@ -48,7 +48,15 @@ fn split_date(
 
 /// Parses a date such as `2027-01-05` or `tomorrow`.
 pub(crate) fn parse_date(text: &str, today: Date) -> Result<Date, InvalidValue> {
-    checked(text, date::parse(text, today, Side::Future))
+    let [past, future] = [Side::Past, Side::Future].map(|side| date::parse(text, today, side));
+    // A date without a year that has just passed may be meant as well as the next one. A weekday is always the next one.
+    if let (Ok(past), Ok(future)) = (&past, &future)
+        && past.year() != future.year()
+        && future.duration_since(today) > today.duration_since(*past).max(SignedDuration::from_hours(7 * 24))
+    {
+        return Err(invalid!("{} has two readings; write {past} or {future}", quoted(text)));
+    }
+    checked(text, future)
 }
 
 /// Parses a slot with a date, such as `2027-01-05 20:00-22:00`. Returns `None` if the text has no leading date.

@@ -56,6 +56,7 @@ async fn paused_player_affects_no_others_and_skips_ahead() {
     }
     assert!(heard.len() < WRITE_BYTES, "{} bytes", heard.len());
     assert_eq!(context.metrics.http.slow_listeners_total.get(), 1);
+    assert_eq!(context.http.logs.audience().slow_count(&"/live".parse().unwrap()), 1);
     cluster.shutdown().await;
 }
 
@@ -86,5 +87,30 @@ async fn forwarded_headers_are_honoured_only_from_trusted_proxies() {
     for ip in ["192.0.2.1", "192.0.2.2", "127.0.0.1"] {
         wait_for_page(trusting, &mounted, "/admin/listclients?mount=/live", &format!("<IP>{ip}</IP>")).await;
     }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listener_who_does_not_read_is_listed_with_a_lag_on_any_node() {
+    use autoradio_proto::admin::{ListConnectedRequest, ops_client::OpsClient};
+
+    let cluster = Cluster::start(2).await;
+    let context = cluster.context(0);
+    let (_, mut sender) = start_live(context, &mp3("a").repeat(40)).await;
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(4_096).unwrap();
+    let mut paused = socket.connect(http_addr(context)).await.unwrap();
+    paused.write_all(b"GET /live HTTP/1.0\r\nUser-Agent: Paused\r\n\r\n").await.unwrap();
+    let (mut quick, _) = listener(context, "/live", "User-Agent: Quick\r\n").await;
+    sender.write_all(&[mp3("a").repeat(300), mp3("!")].concat()).await.unwrap();
+    read_to(&mut quick, "!").await;
+    let channel = autoradio_cluster::peer::endpoint(&cluster.context(1).config.client_urls[0]).unwrap().connect_lazy();
+    let mut ops = OpsClient::new(channel);
+    let shows_lag = async || {
+        let all = ops.list_connected(ListConnectedRequest { mount: "/live".into() }).await.unwrap().into_inner();
+        let lag_ms = |agent: &str| all.listeners.iter().find(|it| it.user_agent == agent && it.node == "n0")?.lag_ms;
+        (lag_ms("Paused")? > 3_000 && lag_ms("Quick")? < 500).then_some(())
+    };
+    eventually("only the paused listener lags", shows_lag).await;
     cluster.shutdown().await;
 }

@@ -118,7 +118,7 @@ async fn edit_changes_the_slots_and_keeps_the_password() {
     let edited = edit(context, "anna", slots(&["sunday 11pm-1am", "Tue 20-22"])).await.unwrap();
     assert_eq!(edited.slots, ["Tue 20:00-22:00", "Sun 23:00-01:00"]);
     for invalid in [
-        slots(&["Tue 20-22", "Tue"]),
+        slots(&["Tue 20-22", "Tue 20"]),
         slots(&["daily 1-2", "daily 3-4", "daily 5-6", "daily 7-8", "Mon 9-10"]),
         clear("slots", slots(&["Tue 20-22"])),
         clear("password", slots(&[])),

@@ -27,6 +27,10 @@ fn length(schedule: &Schedule) -> usize {
         .min(if schedule.start_minute == schedule.end_minute { 1 } else { DAY_MINUTES })
 }
 
+fn daily() -> Schedule {
+    Schedule { end_minute: DAY_MINUTES as u32 - 1, days: (1..=7).collect(), ..Schedule::default() }
+}
+
 impl Week {
     fn all(is_included: bool) -> Self {
         Self(vec![is_included; WEEK_MINUTES])
@@ -52,7 +56,7 @@ impl Week {
         if !self.0.contains(&false) {
             return Some(schedules.to_vec());
         }
-        let daily = [Schedule { end_minute: DAY_MINUTES as u32 - 1, days: (1..=7).collect(), ..Schedule::default() }];
+        let daily = [daily()];
         let mut parts = Vec::new();
         for schedule in if schedules.is_empty() { &daily } else { schedules } {
             for start in starts(schedule) {
@@ -70,6 +74,24 @@ impl Week {
         }
         (!parts.is_empty()).then_some(parts)
     }
+}
+
+/// The first and the last date, if all schedules have the same.
+fn common_dates<'a>(mut schedules: impl Iterator<Item = &'a Schedule>) -> Option<&'a Schedule> {
+    let first = schedules.next().filter(|it| !it.start_date.is_empty() || !it.end_date.is_empty())?;
+    schedules.all(|it| (&it.start_date, &it.end_date) == (&first.start_date, &first.end_date)).then_some(first)
+}
+
+/// Gives a group's dates to the schedules of a member that have none of their own.
+fn within_dates(mut schedules: Vec<Schedule>, dates: Option<&Schedule>) -> Vec<Schedule> {
+    let Some(dates) = dates else { return schedules };
+    schedules.extend(schedules.is_empty().then(daily));
+    for schedule in schedules.iter_mut().filter(|it| it.start_date.is_empty() && it.end_date.is_empty()) {
+        schedule.start_date.clone_from(&dates.start_date);
+        schedule.end_date.clone_from(&dates.end_date);
+        schedule.has_evening_dates = dates.has_evening_dates;
+    }
+    schedules
 }
 
 /// One turn of a group: a playlist, and the times that the groups in between leave it.
@@ -117,6 +139,16 @@ impl<'a> Groups<'a> {
         week
     }
 
+    /// The dates to which all groups of a member are limited.
+    fn dates_of_groups(&self, id: u32, depth: usize) -> Option<&'a Schedule> {
+        let groups = Vec::from_iter(self.parents.get(&id)?.iter().copied().filter(|group| group.is_enabled));
+        let own_dates = |group: &'a Playlist| common_dates(group.schedules.iter());
+        match groups[..] {
+            [group] if depth < DEPTH_MAX => own_dates(group).or_else(|| self.dates_of_groups(group.id, depth + 1)),
+            _ => common_dates(groups.into_iter().map(own_dates).collect::<Option<Vec<_>>>()?.into_iter()),
+        }
+    }
+
     /// The schedules with which the mount itself lists a playlist. `None` if it plays only as a step, or never.
     pub(super) fn own_times(&self, playlist: &Playlist) -> Option<Vec<Schedule>> {
         if !self.parents.contains_key(&playlist.id) {
@@ -127,10 +159,15 @@ impl<'a> Groups<'a> {
         if playlist.kind == "default" {
             let free = self.covered(playlist.id, true, 0, &mut 0).combined(&Week::all(true), |a, _| !a);
             return (!own.is_empty()).then(|| free.restrict(&own))?;
-        } else if own.is_empty() {
-            return self.covered(playlist.id, false, 0, &mut 0).restrict(&in_groups);
+        }
+        let in_group_times = || {
+            let times = self.covered(playlist.id, false, 0, &mut 0).restrict(&in_groups)?;
+            Some(within_dates(times, self.dates_of_groups(playlist.id, 0)))
+        };
+        if own.is_empty() {
+            return in_group_times();
         } else if !in_groups.is_empty() {
-            own.extend(self.covered(playlist.id, false, 0, &mut 0).restrict(&in_groups).into_iter().flatten());
+            own.extend(in_group_times().into_iter().flatten());
         }
         Some(own)
     }
@@ -170,12 +207,9 @@ impl<'a> Groups<'a> {
         let member = *turns.get(*place).filter(|_| depth < DEPTH_MAX)?;
         *place = (*place + 1) % turns.len();
         if member.source == "playlists" {
-            return self.next_step(
-                member,
-                &times.combined(&Week::of(&member.schedules), |a, b| a && b),
-                depth + 1,
-                places,
-            );
+            let times = times.combined(&Week::of(&member.schedules), |a, b| a && b);
+            let Step { playlist, schedules } = self.next_step(member, &times, depth + 1, places)?;
+            return Some(Step { playlist, schedules: within_dates(schedules, common_dates(member.schedules.iter())) });
         }
         Some(Step { playlist: member, schedules: times.restrict(&member.schedules)? })
     }

@@ -418,8 +418,9 @@ fn is_stream(playlist: &Playlist) -> bool {
     let path = playlist.remote_url.split(['?', '#']).next().unwrap_or_default().to_lowercase();
     let ends_with = |endings: &[&str]| endings.iter().any(|ending| path.ends_with(ending));
     let is_file = ends_with(&[".mp3", ".m4a", ".mp4", ".aac", ".ogg", ".opus", ".flac", ".wav", ".xml", ".rss"]);
-    let fills_its_time =
-        playlist.kind == "default" && playlist.schedules.iter().all(|it| it.start_minute != it.end_minute);
+    let fills_its_time = playlist.kind == "default"
+        && !playlist.schedules.is_empty()
+        && playlist.schedules.iter().all(|it| it.start_minute != it.end_minute);
     playlist.source == "remote_url"
         && (playlist.remote_type != "other" || ends_with(&[".m3u8", ".m3u", ".pls"]) || (fills_its_time && !is_file))
 }

@@ -43,6 +43,12 @@ impl Zone {
         let mut names = stations.iter().filter(|it| has_schedules(it)).chain(stations).map(|it| it.timezone.as_str());
         let name = chosen.or(current).or(names.find(|name| TimeZone::get(name).is_ok())).unwrap_or("UTC");
         let zone = Self { name: name.into(), is_new: name != current.unwrap_or("UTC"), now };
+        if let Some(old) = current.filter(|_| zone.is_new && has_times) {
+            let text = format!(
+                "The cluster's time zone changes from {old} to {name}. Its existing slots keep their clock times."
+            );
+            stations.iter().take(1).for_each(|station| notes.about(&station.short_name, text.clone()));
+        }
         for station @ Station { short_name, timezone, .. } in stations.iter().filter(|it| it.timezone != name) {
             let is_steady = zone.is_steady_against(timezone);
             if is_steady != Some(true) && has_schedules(station) && chosen.is_none() {
@@ -50,9 +56,10 @@ impl Zone {
                     None => "this computer lacks the rules of one of them; install tzdata and tzdata-legacy, or",
                     Some(_) => "they change their clocks on different days;",
                 };
+                let effect = if has_times { ", which shifts the cluster's existing slots" } else { "" };
                 return Err(format!(
                     "{short_name} has its times in {timezone}, all mounts here use {name}, and {why} choose the zone for \
-                    all mounts with --timezone {timezone}, or with --timezone {name} to convert at today's offset"
+                    all mounts with --timezone {timezone}{effect}, or with --timezone {name} to convert at today's offset"
                 ));
             }
             let effect = match is_steady {

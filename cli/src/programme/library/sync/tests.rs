@@ -14,10 +14,7 @@ use tonic::{Request, Response, Status, transport::Server};
 use super::*;
 use crate::{
     args::Command,
-    base::{
-        output::{Output, OutputStyle},
-        session::connect::Target,
-    },
+    base::{output::Output, session::connect::Target},
     programme::library::LibraryCommand,
 };
 

@@ -75,7 +75,7 @@ impl<S: Sync, T: DeserializeOwned> OptionalFromRequest<S> for Json<T> {
     async fn from_request(request: Request, state: &S) -> Result<Option<Self>, Problem> {
         let (parts, body) = request.into_parts();
         let body = read_body(Request::new(body), JSON_BYTES_MAX, BODY_TIMEOUT).await?;
-        if body.is_empty() {
+        if matches!(body.trim_ascii(), b"" | b"null") {
             return Ok(None);
         }
         <Self as FromRequest<S>>::from_request(Request::from_parts(parts, body.into()), state).await.map(Some)

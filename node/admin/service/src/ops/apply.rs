@@ -36,7 +36,9 @@ use self::{
     plan::{Plan, Step, invalid_mount, plan},
     writes::Writes,
 };
-use crate::{consequences, context::Context, files, mounts, roles::Role, service::view_now, shows};
+use crate::{
+    consequences, context::Context, error::from_refusal, files, mounts, roles::Role, service::view_now, shows,
+};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -81,7 +83,8 @@ pub(super) async fn run(
     let mut early = Writes::default();
     cluster_settings::plan(&catalog.settings, settings, &mut early, &mut late);
     // A caller who changes their own role or password cannot write afterwards.
-    late.steps.sort_by_key(|(write, _)| write.is_about_user());
+    let who = raft.identify(caller).await.map_err(|refusal| from_refusal(&refusal))?;
+    late.steps.sort_by_key(|(write, _)| write.user().map(|name| name == who.name()));
     check_against_store(context, &catalog, &plan)?;
     if dry_run {
         plan.warnings

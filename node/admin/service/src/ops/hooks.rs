@@ -4,7 +4,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_events::rules::hook_url;
 use autoradio_machine::{Catalog, HOOKS_KEY, Hook, Topic};
 use autoradio_proto::{admin::HookInfo, failure};
-use autoradio_text::{Action, advise};
+use autoradio_text::{Action, advise, redact};
 use tonic::Status;
 
 use super::receivers::{delivery_info, edit_list, existing_mount, unused_id};
@@ -24,13 +24,13 @@ pub(super) fn info(context: &Context, hook: &Hook) -> HookInfo {
     HookInfo { url: hook_url::shown(&hook.url), last_delivery, ..exported(hook) }
 }
 
-/// Describes a webhook for a file. A URL that has lost any part contains [`OMITTED`], so that nobody applies the rest.
+/// Describes a webhook for a file. Any part of a path may be secret, so the URL has only its origin.
 pub(super) fn exported(hook: &Hook) -> HookInfo {
-    let shown = hook_url::shown(&hook.url);
+    let origin = redact::origin(&hook.url);
     HookInfo {
         id: hook.id,
         event: word(&hook.event),
-        url: if shown == hook.url || shown.contains(OMITTED) { shown } else { format!("{shown}?{OMITTED}") },
+        url: if hook.url.trim_end_matches('/') == origin { hook.url.clone() } else { format!("{origin}/{OMITTED}") },
         method: if hook.uses_get { "get" } else { "post" }.into(),
         mount: hook.mount.as_ref().map(ToString::to_string),
         last_delivery: None,

@@ -158,9 +158,9 @@ pub fn is_foreign(hash: &str) -> bool {
 }
 
 /// Returns a fast hash to replace a slow one, if the password appears to be randomly generated. The caller must have
-/// verified the password.
+/// verified the password. Another program's hash stays, because a file for `apply` may name it.
 pub fn rehash_if_generated(hash: &str, password: &str) -> Option<String> {
-    if !looks_generated(password) || is_quick(hash) {
+    if !looks_generated(password) || is_quick(hash) || is_foreign(hash) {
         return None;
     }
     phc_format::quick(password).ok()

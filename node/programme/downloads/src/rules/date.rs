@@ -42,7 +42,7 @@ const ZONES: [(i16, &str); 26] = [
     (180, "eest msk eat idt ast"),
     (300, "pkt"),
     (420, "wib ict"),
-    (480, "awst hkt sgt wita pht cst pst"),
+    (480, "awst hkt sgt wita pht cst"),
     (540, "jst kst wit"),
     (570, "acst"),
     (600, "aest chst"),
@@ -62,6 +62,8 @@ pub(crate) struct FeedDate {
     earliest_ms: u64,
     pub(crate) usual_ms: u64,
     latest_ms: u64,
+    /// Whether it can also mean any time between these.
+    lacks_zone: bool,
 }
 
 impl FeedDate {
@@ -69,17 +71,18 @@ impl FeedDate {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let text = fold(text.trim());
         if let Some(ms) = text.parse::<u32>().ok().filter(|_| text.len() == 10).map(|s| u64::from(s) * 1_000) {
-            return Some(Self { earliest_ms: ms, usual_ms: ms, latest_ms: ms });
+            return Some(Self { earliest_ms: ms, usual_ms: ms, latest_ms: ms, lacks_zone: false });
         }
         let (before, time) = split_at_time(&text);
         let (seconds, after) = if time.is_empty() { (0, "") } else { read_time(time)? };
         let (offset, rest) = split_offset(after);
         let date = read_date(&format!("{before} {rest}"))?;
         let local_s = TimeZone::UTC.to_timestamp(date.into()).ok()?.as_second() + seconds;
-        let [earliest_ms, usual_ms, latest_ms] = offset
-            .map_or_else(|| offsets_of(&rest), |minutes| [minutes; 3])
-            .map(|minutes| u64::try_from((local_s - i64::from(minutes) * 60) * 1_000).ok());
-        Some(Self { earliest_ms: earliest_ms?, usual_ms: usual_ms?, latest_ms: latest_ms? })
+        let offsets = offset.map_or_else(|| offsets_of(&rest), |minutes| [minutes; 3]);
+        let lacks_zone = (offsets[0], offsets[2]) == (EASTMOST, WESTMOST);
+        let [earliest_ms, usual_ms, latest_ms] =
+            offsets.map(|minutes| u64::try_from((local_s - i64::from(minutes) * 60) * 1_000).ok());
+        Some(Self { earliest_ms: earliest_ms?, usual_ms: usual_ms?, latest_ms: latest_ms?, lacks_zone })
     }
 
     pub(crate) fn is_future(self, now_ms: u64) -> bool {
@@ -90,7 +93,13 @@ impl FeedDate {
     /// reading, or the earliest if that lies in the future.
     pub(crate) fn published_ms(self, appeared_ms: Option<u64>, now_ms: u64) -> u64 {
         let usual_ms = if self.usual_ms > now_ms + EARLY_MS { self.earliest_ms } else { self.usual_ms };
-        appeared_ms.map_or(usual_ms, |ms| ms.clamp(self.earliest_ms, self.latest_ms))
+        let Some(appeared_ms) = appeared_ms else { return usual_ms };
+        if self.lacks_zone {
+            return appeared_ms.clamp(self.earliest_ms, self.latest_ms);
+        }
+        // A file may be uploaded long before its date, so only a close match shows another meaning of a zone's name.
+        let readings = [usual_ms, self.earliest_ms, self.latest_ms];
+        readings.into_iter().find(|ms| ms.abs_diff(appeared_ms) <= EARLY_MS).unwrap_or(usual_ms)
     }
 }
 
@@ -206,6 +215,13 @@ mod tests {
         for date in ["", "gestern", "05/01/2027", "5 Jan", "31 Feb 2027", "5 Jan 2027 25:00", "12:00", "1 Jan 1960"] {
             assert_eq!(FeedDate::parse(date), None, "{date}");
         }
+    }
+
+    #[test]
+    fn early_upload_does_not_age_an_episode_whose_zone_has_two_meanings() {
+        let date = FeedDate::parse("05 Jan 2027 06:00 CST").unwrap();
+        assert_eq!(date.published_ms(Some(NOON_MS - 10 * HOUR_MS), NOON_MS), NOON_MS);
+        assert_eq!(date.published_ms(Some(NOON_MS - 14 * HOUR_MS), NOON_MS), NOON_MS - 14 * HOUR_MS);
     }
 
     #[test]

@@ -132,7 +132,8 @@ async fn login_stays_on_its_server_and_a_known_episode_is_not_fetched_again() {
     let url = server.url.replace("//", "//ann:p%40ss@");
     let (version, file) = fetch(&client(), &url, &Version::default()).await.unwrap();
     assert_eq!(file, Some(("audio".into(), NOON_MS - 60 * MINUTE_MS)));
-    assert_eq!(fetch(&client(), &url, &version).await, Ok((version.clone(), None)));
+    let (again, file) = fetch(&client(), &url, &version).await.unwrap();
+    assert_eq!((again.episode_hash, file), (version.episode_hash, None));
     assert_eq!(server.saw("get /new/play/https%3a%2f%2fa.mp3 "), [false, false, true, false]);
     assert_eq!(
         (server.saw("authorization: basic yw5uonbac3m="), cdn.saw("authorization")),

@@ -37,6 +37,8 @@ pub(crate) enum Missing {
 pub(crate) struct Part {
     pub name: String,
     pub period: Range<u64>,
+    /// How long before this airtime its broadcast began, if another show has interrupted that.
+    pub earlier_ms: u64,
     pub finish_track: bool,
     pub file: Option<ShowFile>,
     pub playlist: Option<PlaylistName>,
@@ -68,6 +70,7 @@ impl Part {
         Self {
             name: show.name.clone(),
             period: period.clone(),
+            earlier_ms: period.start.saturating_sub(start_ms),
             finish_track: show.finish_track,
             missing: file.as_ref().and_then(|file| file.as_ref().err().copied()),
             file: file.and_then(Result::ok).map(|(clip, chapters)| ShowFile { clip, start_ms, chapters }),

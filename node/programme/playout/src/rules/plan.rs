@@ -20,7 +20,10 @@ use jiff::tz::TimeZone;
 pub(crate) use self::preview::preview;
 use self::shows::Opening;
 use super::{
-    Agenda, Entry, Mix, OutputFormat, Pace, Programme, Segment, lists::Lists, pace::FIRST_SEGMENT, programme::Placement,
+    Agenda, Entry, Mix, OutputFormat, Pace, Programme, Segment,
+    lists::Lists,
+    pace::FIRST_SEGMENT,
+    programme::{Origin, Placement},
 };
 
 const DEFAULT_KBIT_PER_S: u32 = 128;
@@ -136,7 +139,10 @@ impl<'a> Planner<'a> {
         let is_anchored = follows_shows || (is_on_air && (is_shortened || has_pins || !lists.airings.is_empty()));
         let (programme, earlier) = (old.clone(), old.segments.clone());
         let mut planner = Self { programme, earlier, inputs, situation, lists, edits, follows_shows };
-        let is_interrupted = !is_anchored && (situation.is_interrupted || has_content);
+        // With an anchor, the entries pass even off air. A request that was chosen before would be used up unheard.
+        let has_request = old.entries.iter().any(|entry| matches!(entry.origin, Origin::Added | Origin::Request));
+        let would_lose_request = situation.is_interrupted && !is_on_air && old.anchor_ms.is_none() && has_request;
+        let is_interrupted = would_lose_request || (!is_anchored && (situation.is_interrupted || has_content));
         let is_fresh = situation.format != old.format || is_interrupted || situation.position > old.end();
         if is_fresh {
             planner.start_afresh();
@@ -146,11 +152,6 @@ impl<'a> Planner<'a> {
         if !is_fresh {
             planner.forget_the_past();
             planner.release_the_future();
-        }
-        if is_anchored && !is_on_air && situation.is_interrupted {
-            // The first entry may have been chosen before a show came near, and now passes off air.
-            let Programme { base, entries, .. } = &mut planner.programme;
-            entries.iter_mut().for_each(|entry| entry.after.return_requests(base));
         }
         planner
     }

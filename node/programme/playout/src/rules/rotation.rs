@@ -21,7 +21,7 @@ use super::{
     lists::Lists,
     programme::Origin,
     repeats::{Play, Rule, Rules},
-    shuffle::{Names, length_ms},
+    shuffle::Names,
 };
 
 /// How many tracks the repeat rules remember. This is more than a day of songs.
@@ -46,9 +46,16 @@ pub(super) struct Circumstances<'a, 'b> {
 impl<'a> Circumstances<'a, '_> {
     /// The slot or the show in which a playlist plays now, if it has recorded programmes.
     fn programme_time(&self, list: NamedPlaylist<'a>) -> Option<Range<u64>> {
-        let of_show = self.show.filter(|show| show.playlist.as_ref() == Some(list.0)).map(|show| &show.period);
-        let time = of_show.or(self.lists.period(list.0, self.start_ms).filter(|_| !list.1.slots.is_empty()))?;
-        self.lists.tracks(list, self.start_ms).is_programme().then(|| time.clone())
+        if !self.lists.tracks(list, self.start_ms).is_programme() {
+            return None;
+        }
+        let plays_it = |other: NamedPlaylist<'a>| other.0 == list.0 || other.1.clock.contains(list.0);
+        let show =
+            self.show.filter(|show| show.playlist.as_ref().and_then(|it| self.lists.get(it)).is_some_and(plays_it));
+        let of_show = show.map(|show| show.period.start - show.earlier_ms..show.period.end);
+        let clocks = self.lists.own.iter().map(|share| share.list).filter(|other| plays_it(*other));
+        let mut with_slots = [list].into_iter().chain(clocks).filter(|(_, playlist)| !playlist.slots.is_empty());
+        of_show.or_else(|| with_slots.find_map(|(name, _)| self.lists.period(name, self.start_ms)).cloned())
     }
 
     fn has_inserts(&self) -> bool {
@@ -161,12 +168,6 @@ impl Rotation {
         picks.take(Playlist::STEPS_MAX).find(|pick| !pick.is_insert)
     }
 
-    /// Lets the added tracks and the requests wait that were taken since `earlier`, because nobody hears them.
-    pub(super) fn return_requests(&mut self, earlier: &Self) {
-        self.request = earlier.request;
-        self.granted.clone_from(&earlier.granted);
-    }
-
     /// The order of precedence of everything that can play.
     fn choose<'a>(&mut self, circumstances: &Circumstances<'a, '_>, songs: &[Play]) -> Option<Pick<'a>> {
         let mut is_deferring = false;
@@ -251,7 +252,7 @@ impl Rotation {
         let cursor = self.playing_cursor(list, circumstances);
         let (id, track) = *tracks.members.get(cursor.take(&tracks, plays, stretch, &awkward_ms)?)?;
         if let Some(time) = circumstances.programme_time(list) {
-            cursor.note_aired(&time, length_ms(track));
+            cursor.note_aired(&time);
         }
         let entry_id = mix(hash(list.0.as_str()) ^ mix(cursor.turn) ^ id.0) >> 32;
         Some(Pick {

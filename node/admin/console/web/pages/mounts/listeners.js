@@ -71,7 +71,7 @@ async function connectedCard({ page, mount: { name } }) {
         label: "Lag",
         numeric: true,
         sort: listener => listener.lag_ms ?? -1,
-        cell: ({ lag_ms }) => (typeof lag_ms === "number" ? `${(lag_ms / 1000).toFixed(1)} s` : "HLS"),
+        cell: ({ lag_ms }) => (typeof lag_ms === "number" ? `${(lag_ms / 1000).toFixed(1)} s` : ""),
       },
       {
         label: "Connected",

@@ -166,7 +166,7 @@ fn dates_are_read_in_the_cluster_time_zone() {
     let station = &mut station();
     let settings = saved(station, "a", json!({"first_date": "today", "last_date": "tomorrow"})).settings.unwrap();
     assert_eq!((settings.first_date(), settings.last_date()), ("2027-01-06", "2027-01-07"));
-    assert!(save(station, "a", json!({"last_date": "31.3.2027"})).unwrap_err().contains("not a date"));
+    assert!(save(station, "a", json!({"last_date": "32.3.2027"})).unwrap_err().contains("not a date"));
 }
 
 #[test]

@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_cluster::password;
-use autoradio_machine::{Ban, Catalog, ListenerAccount};
-use autoradio_proto::admin::{BanInfo, MountChange, NewListener, WantedMount};
+use autoradio_machine::{BANS_MAX, Ban, BanTarget, Catalog, ListenerAccount, USER_AGENT_BANS_MAX};
+use autoradio_placement::mounts::aac_sibling::is_sibling;
+use autoradio_proto::{
+    admin::{BanInfo, MountChange, NewListener, WantedMount},
+    failure,
+};
 use jiff::Timestamp;
 use tonic::Status;
 
@@ -45,6 +49,13 @@ pub(super) fn plan_bans(
         catalog.bans.iter().filter(|(target, ban)| prune && ban.is_active(now_ms) && !listed.contains_key(*target));
     let mut entries =
         Vec::from_iter(lifted.map(|(target, _)| ((target.clone(), None), ban_subject(&target.to_string()).deleted())));
+    let kept = catalog.bans.iter().filter(|(_, ban)| !prune && ban.is_active(now_ms)).map(|(target, _)| target);
+    let all = BTreeSet::from_iter(kept.chain(listed.keys()));
+    let user_agents = all.iter().filter(|target| matches!(target, BanTarget::UserAgent(_))).count();
+    if all.len() > BANS_MAX || user_agents > USER_AGENT_BANS_MAX {
+        let limit = format!("{BANS_MAX} bans, and {USER_AGENT_BANS_MAX} of user agents");
+        return Err(failure::invalid(format!("nothing was changed, because there may be at most {limit}")));
+    }
     for (target, ban) in listed {
         if !bans::is_change(&catalog.bans, &target, &ban, true) {
             writes.unchanged += 1;
@@ -69,6 +80,10 @@ pub(super) fn plan_accounts(
     let Some(listeners) = &wanted.listeners else { return Ok(()) };
     let mount = parse(&wanted.name)?;
     let subject = |name| Subject { mount: mount.as_str(), kind: "listener", name };
+    if let Some(first) = listeners.items.first().filter(|_| catalog.mounts.get(&mount).is_some_and(|it| is_sibling(it)))
+    {
+        return Err(subject(&first.name).rejected("the AAC copy for HLS shares the accounts of its source"));
+    }
     check_unique(listeners.items.iter().map(|it| subject(&it.name)), str::to_owned)?;
     let listed = BTreeSet::from_iter(listeners.items.iter().map(|it| &it.name));
     let stored = catalog.accounts.get(&mount).into_iter().flat_map(|accounts| accounts.keys());

@@ -55,7 +55,8 @@ impl Parts<'_> {
     fn require_accounts(&self, mount: &mut Mount, wanted: &WantedMount, report: &mut Report) {
         let mut accounts = wanted.listeners.iter().flat_map(|listeners| &listeners.items);
         let has_new = accounts.any(|account| self.view.catalog.account(self.name, &account.name).is_none());
-        let is_stated = wanted.settings.as_ref().is_some_and(|settings| settings.require_account.is_some());
+        let is_stated = wanted.settings.as_ref().is_some_and(|settings| settings.require_account.is_some())
+            || wanted.clear.iter().any(|name| name == "require-account");
         if has_new && !is_stated && !mount.require_account {
             mount.require_account = true;
             let setting = SettingChange { name: "require-account".into(), old: String::new(), new: "true".into() };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_cluster::password;
-use autoradio_machine::{Machine, User};
+use autoradio_machine::{Machine, OPERATOR_ROLE, ROOT, User};
 use autoradio_proto::{
     admin::{MountChange, WantedUser},
     failure,
@@ -21,15 +21,24 @@ use crate::{
 
 pub(in crate::ops) type Users = BTreeMap<String, User>;
 
+/// The users, without their roles for deleted mounts. In another cluster, such a role would cover a whole prefix.
 pub(in crate::ops) fn users_of(machine: &Machine) -> Users {
-    machine.auth_users().map(|(name, user)| (name.to_owned(), user.clone())).collect()
+    let is_for_deleted_mount = |role: &String| {
+        role.strip_prefix(OPERATOR_ROLE)
+            .is_some_and(|path| Role::Operator(path.into()).check_not_deleted(machine).is_err())
+    };
+    let mut users = Users::from_iter(machine.auth_users().map(|(name, user)| (name.to_owned(), user.clone())));
+    for user in users.values_mut() {
+        user.roles.retain(|role| !is_for_deleted_mount(role));
+    }
+    users
 }
 
-/// A user as a file describes them. `None` for one who lacks a password or one of radioctl's roles. Such a user is
-/// managed with etcdctl, and so is neither exported nor pruned.
+/// A user as a file describes them. `None` for `root`, and for one who lacks a password or one of radioctl's roles. Such
+/// a user is managed with etcdctl, and so is neither exported nor pruned.
 pub(in crate::ops) fn described_user(name: &str, user: &User) -> Option<WantedUser> {
     let (role, prefixes) = roles::summary(&user.roles);
-    let is_described = user.password_hash.is_some() && !matches!(role, "custom" | "none");
+    let is_described = name != ROOT && user.password_hash.is_some() && !matches!(role, "custom" | "none");
     is_described.then(|| WantedUser { name: name.into(), role: role.into(), prefixes, ..WantedUser::default() })
 }
 
@@ -71,6 +80,9 @@ fn plan_user(
     check_role: &impl Fn(&Role) -> Result<(), String>,
 ) -> Result<Option<(Write, MountChange)>, Status> {
     let (name, roles) = (wanted.name.clone(), parse_roles(&wanted.role, wanted.prefixes.clone())?);
+    if name == ROOT && roles != [Role::Owner] {
+        return Err(failure::invalid("root must be an owner"));
+    }
     let mut new_roles = roles.iter().filter(|role| before.is_none_or(|user| !user.roles.contains(&role.name())));
     new_roles.try_for_each(check_role).map_err(failure::invalid)?;
     let is_new_hash =

@@ -65,8 +65,11 @@ impl Writes {
 }
 
 impl Write {
-    pub(super) fn is_about_user(&self) -> bool {
-        matches!(self, Self::AddUser { .. } | Self::EditUser { .. } | Self::DeleteUser(_))
+    pub(super) fn user(&self) -> Option<&str> {
+        match self {
+            Self::AddUser { name, .. } | Self::EditUser { name, .. } | Self::DeleteUser(name) => Some(name),
+            _ => None,
+        }
     }
 
     /// Returns a warning about the write's effects. `before` is the state for which the write was planned.
@@ -106,12 +109,13 @@ impl Write {
                 users::add_with_hash(context, caller, name, roles, password_hash.clone()).await?;
             }
             Self::EditUser { name, roles, password_hash } => {
-                if let Some(roles) = roles {
-                    users::set_roles(context, caller, name, roles).await?;
-                }
+                let commands = roles.as_ref().map(|roles| users::commands_for_roles(context, name, roles));
+                let mut commands = commands.transpose()?.unwrap_or_default();
                 if let Some(password_hash) = password_hash.clone() {
-                    let reset = AuthCommand::UserPassword { name: name.clone(), password_hash };
-                    users::lock_out(context, caller, name, vec![reset], false).await?;
+                    commands.push(AuthCommand::UserPassword { name: name.clone(), password_hash });
+                    users::lock_out(context, caller, name, commands, false).await?;
+                } else {
+                    users::change(context, caller, AuthCommand::All(commands)).await?;
                 }
             }
             Self::DeleteUser(name) => {

@@ -20,7 +20,6 @@ const CANDIDATES_MAX: usize = 64;
 pub(super) struct Aired {
     start_ms: u64,
     pub tracks: usize,
-    pub length_ms: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,9 +56,9 @@ impl Cursor {
         self.aired.filter(|aired| aired.start_ms == time.start)
     }
 
-    pub(super) fn note_aired(&mut self, time: &Range<u64>, length_ms: u64) {
-        let (tracks, earlier_ms) = self.aired_in(time).map_or((0, 0), |aired| (aired.tracks, aired.length_ms));
-        self.aired = Some(Aired { start_ms: time.start, tracks: tracks + 1, length_ms: earlier_ms + length_ms });
+    pub(super) fn note_aired(&mut self, time: &Range<u64>) {
+        let tracks = self.aired_in(time).map_or(0, |aired| aired.tracks) + 1;
+        self.aired = Some(Aired { start_ms: time.start, tracks });
     }
 
     /// Returns to the first track or step, unless the playlist has played in this period.

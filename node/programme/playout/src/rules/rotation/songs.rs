@@ -78,9 +78,13 @@ impl Rotation {
 
     /// Whether a playlist of recorded programmes has played all that fits into its present slot or show.
     fn is_spent<'a>(&self, list: NamedPlaylist<'a>, at: &Circumstances<'a, '_>) -> bool {
+        if !list.1.clock.is_empty() {
+            let steps = || at.lists.library().steps(list.1).filter(|step| !step.1.is_insert());
+            return steps().next().is_some() && steps().all(|step| self.is_spent(step, at));
+        }
         let aired = at.programme_time(list).and_then(|time| Some((self.cursors.get(list.0)?.aired_in(&time)?, time)));
         let Some((aired, time)) = aired else { return false };
-        let mostly_fits = |next: Pick<'_>| aired.length_ms + length_ms(next.track) / 2 < time.end - time.start;
+        let mostly_fits = |next: Pick<'_>| at.start_ms + length_ms(next.track) / 2 < time.end;
         aired.tracks >= at.lists.tracks(list, at.start_ms).members.len()
             || !self.clone().take(list, at, &self.plays(at.lists.library(), true), 1).is_some_and(mostly_fits)
     }
@@ -125,10 +129,14 @@ impl Rotation {
     ) -> Option<Pick<'a>> {
         let (Circumstances { lists, start_ms, .. }, names) = (*circumstances, &clock.1.clock);
         let (first, mut is_waiting) = (self.playing_cursor(clock, circumstances).step, false);
+        // A spent clock plays only if the mount has nothing else.
+        let is_ready = |step: &NamedPlaylist<'a>| !step.1.is_insert() && lists.is_ready(*step, start_ms, leniency);
+        let is_all_spent =
+            lists.library().steps(clock.1).filter(is_ready).all(|step| self.is_spent(step, circumstances));
         for at in (first..first + names.len()).map(|at| at % names.len()) {
             let Some(step) = lists.library().step(clock.1, &names[at]) else { continue };
             let pick = if !step.1.is_insert() {
-                if !lists.is_ready(step, start_ms, leniency) {
+                if !lists.is_ready(step, start_ms, leniency) || (!is_all_spent && self.is_spent(step, circumstances)) {
                     continue;
                 }
                 let song_steps = lists.library().steps(clock.1).filter(|(_, playlist)| !playlist.is_insert()).count();

@@ -67,6 +67,17 @@ fn recorded_programme_plays_once_in_its_time() {
 }
 
 #[test]
+fn recorded_programme_in_a_clock_plays_once_too() {
+    let mut station = Station::songs(9, 9, 200_000, plain());
+    station.add("talk", 10..11, 1, 20 * 60_000);
+    station.define("talk", plain());
+    station.define("hour", Playlist { slots: slots("daily 05:00-06:00"), exclusive: true, ..clock("talk") });
+    station.mount.playlist.push("hour".parse().unwrap());
+    station.play(26 * 3_600, 50);
+    assert_eq!(station.starts_of(10).len(), 2);
+}
+
+#[test]
 fn music_fills_a_show_after_its_programme_and_a_lone_programme_loops() {
     let mut station = Station::songs(9, 9, 200_000, plain());
     station.add("talk", 10..11, 1, 900_000);

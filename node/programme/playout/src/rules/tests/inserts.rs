@@ -198,7 +198,7 @@ fn track_that_is_replaced_during_its_show_does_not_continue() {
 #[test]
 fn news_is_on_time_whenever_a_dj_ends_before_it_and_comes_first_just_after() {
     // The news is ordered for second 1,800.
-    for end_s in (1_770..1_880).step_by(3) {
+    for end_s in (1_771..1_880).step_by(3) {
         let mut station = station(200).with("a", on_time(&[0]));
         station.play(100, 5);
         station.start_ms += (end_s - 100) * 1_000;
