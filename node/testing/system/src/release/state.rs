@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, io::Write, path::Path};
 
+use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -26,8 +27,8 @@ const VOLATILE: [&str; 4] = ["answered_by", "etag", "header", "ready"];
 /// The stored fields of a mount in radioctl's output. The others describe what is on air.
 const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
 
-/// `autoradio/origins/`, as etcdctl prints the start of a key.
-const ORIGINS_IN_BASE64: &str = "YXV0b3JhZGlvL29yaWdpbnMv";
+/// The keys whose earlier values an upgrade erases: those about sources, and the key of the listener hashes.
+const ERASED_PREFIXES: [&str; 2] = ["autoradio/origins/", "autoradio/jobs/history/secret"];
 
 const EARLIER_DEFAULT_EXPIRY_S: u64 = 14 * 86_400;
 
@@ -129,6 +130,7 @@ fn continue_backup(cluster: &Cluster) {
         || Some(shell_ok(cluster, 1, "radioctl -o json library list")).filter(|it| !it.contains(r#""sha256": null"#));
     let tracks = || wait_until("the tracks have been read again", TIMEOUT, when_read).0;
     let before = tracks();
+    shell_ok(cluster, 1, "radioctl cluster set trial false");
     if before.contains("paths") {
         shell_ok(cluster, 1, "radioctl library delete --folder / --yes --purge");
     }
@@ -275,12 +277,15 @@ fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<St
     }
 }
 
-/// Whether the changelog announces that an upgrade removes this field: what was stored about earlier sources, the
+/// Whether the changelog announces that an upgrade removes this field: an erased value, the
 /// expiry of a show that never chose one, and that of audio that a person uploaded.
 fn is_dropped_by_upgrade(recorded: &Value, current: &Value, field: &str) -> bool {
     current[field].is_null()
         && match field {
-            "value" => recorded["key"].as_str().is_some_and(|key| key.starts_with(ORIGINS_IN_BASE64)),
+            "value" => {
+                let key = BASE64.decode(recorded["key"].as_str().unwrap_or_default().as_bytes()).unwrap_or_default();
+                ERASED_PREFIXES.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+            }
             "expire_s" => recorded[field] == EARLIER_DEFAULT_EXPIRY_S,
             "kept_until_ms" | "expires_ms" => recorded["source"] == "replacement",
             _ => false,
