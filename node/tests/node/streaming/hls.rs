@@ -224,9 +224,12 @@ async fn latency_sets_the_segments_the_burst_and_the_web_player_on_every_node() 
     let burst = numbers(&read_to(&mut player, "<299>").await).len();
     assert!((90..130).contains(&burst), "2.5 s have 96 frames, and not {burst}");
 
+    // The source may have paused for longer than the buffer by now, and the backlog of such a stall is dropped.
+    sender.write_all(&frames(300..310)).await.unwrap();
+    read_to(&mut player, "<309>").await;
     edit(origin, "/live", latency("normal")).await;
-    sender.write_all(&frames(300..900)).await.unwrap();
+    sender.write_all(&frames(310..900)).await.unwrap();
     eventually("the segments are long", async || playlist_has("TARGETDURATION:6\n").await).await;
-    assert_eq!(numbers(&read_to(&mut player, "<600>").await), Vec::from_iter(300..=600), "the plain stream goes on");
+    assert_eq!(numbers(&read_to(&mut player, "<600>").await), Vec::from_iter(310..=600), "the plain stream goes on");
     cluster.shutdown().await;
 }
