@@ -58,11 +58,16 @@ impl Session {
     pub(crate) async fn import(&self, args: &ImportArgs) -> Result<Outcome, CliError> {
         let ImportArgs { file, mount, except, azuracast, dry_run } = args;
         let wrong = |reason: &str| Err(CliError::Usage(format!("{}: {reason}", file.display())));
+        // A download that has failed leaves an empty file, or a web page, under the backup's name.
+        let has_backup_name =
+            file.extension().is_some_and(|it| ["zip", "gz", "tgz", "tzst"].iter().any(|known| it == *known));
         if autoradio_azuracast::is_backup(file) {
             if !mount.is_empty() || !except.is_empty() {
                 return wrong("--mount and --except are for icecast.xml; select AzuraCast's stations with --station");
             }
             Box::pin(self.slow().import_azuracast(file, azuracast, *dry_run)).await
+        } else if has_backup_name && file.is_file() {
+            wrong("the file is empty or no archive; download the backup again")
         } else if *azuracast != azuracast::Options::default() {
             wrong("these options need a backup of AzuraCast: give a readable ZIP, tar.gz or tzst file, or a folder")
         } else {

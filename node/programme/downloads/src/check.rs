@@ -10,6 +10,7 @@ use autoradio_machine::{
 use autoradio_placement::routing::relay_address::check_destination;
 use autoradio_text::{redact, sanitize};
 use autoradio_timetable::{local_time, time_zone};
+use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 
 use crate::{
@@ -139,16 +140,18 @@ impl Check<'_> {
         });
         let has_track = catalog.library.fetched_track(download).is_some();
         let known = Version::of(download, !has_track || self.scope != Scope::Changes, now_ms);
+        let now = Timestamp::from_millisecond(now_ms.cast_signed()).unwrap_or_default();
+        let offset_s = zone.to_offset(now).seconds();
         let url_at = |time_ms| download.url_at(local_time(&zone, time_ms));
         let next = air_times(&catalog, download, &zone, &(now_ms..now_ms + LEAD_MS + 1)).into_keys().next();
         if let Some(url) = next.map(url_at).filter(|url| *url != url_at(now_ms)) {
-            match source::find(&client, &url, &known, now_ms).await {
+            match source::find(&client, &url, &known, now_ms, offset_s).await {
                 // Object stores answer 403 for a file that does not exist.
                 Err(DownloadError::Status(403 | 404 | 410)) => {}
                 found => return found,
             }
         }
-        source::find(&client, &url_at(now_ms), &known, now_ms).await
+        source::find(&client, &url_at(now_ms), &known, now_ms, offset_s).await
     }
 
     /// Makes the file the track's audio. One write changes the track, its expiry and the download's state.

@@ -138,8 +138,14 @@ async fn read_start(response: &mut Response) -> Result<Vec<u8>, DownloadError> {
     Ok(start)
 }
 
-/// Requests `url`, unless it still has the `known` version.
-pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u64) -> Result<Found, DownloadError> {
+/// Requests `url`, unless it still has the `known` version. `offset_s` is that of the cluster's time zone.
+pub(crate) async fn find(
+    client: &Client,
+    url: &str,
+    known: &Version,
+    now_ms: u64,
+    offset_s: i32,
+) -> Result<Found, DownloadError> {
     let url = Url::parse(url).map_err(|error| DownloadError::Url(error.to_string()))?;
     let Some(mut response) = client.get(&url, &url, |url| known.validators_of(url)).await? else {
         return Ok(Found { version: known.clone(), file: None });
@@ -155,7 +161,8 @@ pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u6
     let charset = response.header(header::CONTENT_TYPE).split_once("charset=").map_or("UTF-8", |(_, label)| label);
     let charset = charset.trim_matches(['"', ';', ' ']).to_owned();
     let parsed = spawn_blocking(move || feed::newest(&start, &charset, now_ms));
-    let Newest { episode, has_future_episode } = parsed.await.map_err(io::Error::other)??;
+    let Newest { mut episode, has_future_episode } = parsed.await.map_err(io::Error::other)??;
+    episode.date = episode.date.map(|date| date.or_local(offset_s));
     if has_future_episode {
         // That episode becomes the newest although the feed stays the same.
         version.validators = Validators::default();

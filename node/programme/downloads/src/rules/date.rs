@@ -74,7 +74,8 @@ impl FeedDate {
             return Some(Self { earliest_ms: ms, usual_ms: ms, latest_ms: ms, lacks_zone: false });
         }
         let (before, time) = split_at_time(&text);
-        let (seconds, after) = if time.is_empty() { (0, "") } else { read_time(time)? };
+        // If only the time is unreadable, the day still shows that an episode is old.
+        let (seconds, after) = read_time(time).unwrap_or((0, ""));
         let (offset, rest) = split_offset(after);
         let date = read_date(&format!("{before} {rest}"))?;
         let local_s = TimeZone::UTC.to_timestamp(date.into()).ok()?.as_second() + seconds;
@@ -83,6 +84,13 @@ impl FeedDate {
         let [earliest_ms, usual_ms, latest_ms] =
             offsets.map(|minutes| u64::try_from((local_s - i64::from(minutes) * 60) * 1_000).ok());
         Some(Self { earliest_ms: earliest_ms?, usual_ms: usual_ms?, latest_ms: latest_ms?, lacks_zone })
+    }
+
+    /// Takes a date that names no zone for a local one. `offset_s` is that of the cluster's zone.
+    pub(crate) fn or_local(self, offset_s: i32) -> Self {
+        let names_none = self.lacks_zone && self.usual_ms != self.earliest_ms;
+        let shift_ms = if names_none { -i64::from(offset_s) * 1_000 } else { 0 };
+        Self { usual_ms: self.usual_ms.saturating_add_signed(shift_ms), ..self }
     }
 
     pub(crate) fn is_future(self, now_ms: u64) -> bool {
@@ -212,7 +220,7 @@ mod tests {
         ] {
             assert_eq!(FeedDate::parse(date).map(|it| it.published_ms(None, NOON_MS)), Some(NOON_MS), "{date}");
         }
-        for date in ["", "gestern", "05/01/2027", "5 Jan", "31 Feb 2027", "5 Jan 2027 25:00", "12:00", "1 Jan 1960"] {
+        for date in ["", "gestern", "05/01/2027", "5 Jan", "31 Feb 2027", "12:00", "1 Jan 1960"] {
             assert_eq!(FeedDate::parse(date), None, "{date}");
         }
     }
@@ -222,6 +230,14 @@ mod tests {
         let date = FeedDate::parse("05 Jan 2027 06:00 CST").unwrap();
         assert_eq!(date.published_ms(Some(NOON_MS - 10 * HOUR_MS), NOON_MS), NOON_MS);
         assert_eq!(date.published_ms(Some(NOON_MS - 14 * HOUR_MS), NOON_MS), NOON_MS - 14 * HOUR_MS);
+    }
+
+    #[test]
+    fn date_without_a_zone_is_local_and_one_with_a_wrong_time_keeps_its_day() {
+        let published_ms = |text| FeedDate::parse(text).unwrap().or_local(11 * 3_600).published_ms(None, NOON_MS);
+        assert_eq!(["05 Jan 2027 13:00", "05 Jan 2027 02:00 GMT"].map(published_ms), [NOON_MS - 10 * HOUR_MS; 2]);
+        let old = FeedDate::parse("Wed, 27 May 2020 34:50:00 -0400").unwrap();
+        assert!(old.published_ms(Some(NOON_MS), NOON_MS) < NOON_MS - 999 * HOUR_MS);
     }
 
     #[test]

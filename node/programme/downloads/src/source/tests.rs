@@ -65,7 +65,7 @@ fn client() -> Client {
 
 /// The version, and the new file with the time at which it was published.
 async fn fetch(client: &Client, url: &str, known: &Version) -> Result<(Version, Option<(String, u64)>), String> {
-    let Found { version, file } = find(client, url, known, NOON_MS).await.map_err(|error| error.to_string())?;
+    let Found { version, file } = find(client, url, known, NOON_MS, 0).await.map_err(|error| error.to_string())?;
     let Some(mut file) = file else { return Ok((version, None)) };
     let limit = SizeLimit { what: "file", bytes_max: 10_000 };
     while file.response.read(&mut file.start, limit).await.map_err(|error| error.to_string())? {}
@@ -188,7 +188,7 @@ async fn file_of_an_undated_episode_is_checked_although_the_feed_stays_the_same(
     let server = Server::start("127.0.0.1", files.into_iter().flat_map(|file| [feed.clone(), file]).collect()).await;
     let (client, mut known) = (Client::new(|_, _| Ok(())), Version::default());
     for has_file in [true, false, true] {
-        let found = find(&client, &server.url, &known, NOON_MS).await.unwrap();
+        let found = find(&client, &server.url, &known, NOON_MS, 0).await.unwrap();
         assert_eq!(found.file.is_some(), has_file);
         known = found.version;
     }

@@ -21,7 +21,7 @@ use super::{
     lists::Lists,
     programme::Origin,
     repeats::{Play, Rule, Rules},
-    shuffle::Names,
+    shuffle::{Names, length_ms},
 };
 
 /// How many tracks the repeat rules remember. This is more than a day of songs.
@@ -228,11 +228,19 @@ impl Rotation {
     }
 
     /// The cursor of a playlist that is about to play.
-    fn playing_cursor(&mut self, (name, playlist): NamedPlaylist<'_>, at: &Circumstances<'_, '_>) -> &mut Cursor {
+    fn playing_cursor<'a>(&mut self, (name, playlist): NamedPlaylist<'a>, at: &Circumstances<'a, '_>) -> &mut Cursor {
         let cursor = self.cursor(name);
         let of_show = at.show.filter(|show| show.playlist.as_ref() == Some(name)).map(|show| show.period.start);
         let of_slot = at.lists.period(name, at.start_ms).map(|period| period.start);
-        if let Some(period_ms) = of_show.or(of_slot).filter(|_| playlist.restart) {
+        // Tracks that fit their time together are the parts of one programme, and not an archive of episodes.
+        let is_one_programme = |time: &Range<u64>| {
+            let tracks = at.lists.tracks((name, playlist), at.start_ms);
+            tracks.members.iter().map(|(_, track)| length_ms(track)).sum::<u64>() <= time.end - time.start
+        };
+        let of_programme = || at.programme_time((name, playlist)).filter(is_one_programme).map(|time| time.start);
+        if let Some(period_ms) =
+            if playlist.restart { of_show.or(of_slot) } else { of_programme().filter(|_| !playlist.shuffle) }
+        {
             cursor.restart_in(period_ms);
         }
         cursor

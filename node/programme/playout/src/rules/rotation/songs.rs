@@ -84,9 +84,9 @@ impl Rotation {
         }
         let aired = at.programme_time(list).and_then(|time| Some((self.cursors.get(list.0)?.aired_in(&time)?, time)));
         let Some((aired, time)) = aired else { return false };
-        let mostly_fits = |next: Pick<'_>| at.start_ms + length_ms(next.track) / 2 < time.end;
+        let starts_in_time = |next: Pick<'_>| at.start_ms + length_ms(next.track) / 3 < time.end;
         aired.tracks >= at.lists.tracks(list, at.start_ms).members.len()
-            || !self.clone().take(list, at, &self.plays(at.lists.library(), true), 1).is_some_and(mostly_fits)
+            || !self.clone().take(list, at, &self.plays(at.lists.library(), true), 1).is_some_and(starts_in_time)
     }
 
     /// The show's playlist, or else the mount's music.

@@ -67,6 +67,16 @@ fn recorded_programme_plays_once_in_its_time() {
 }
 
 #[test]
+fn programme_in_parts_begins_with_its_first_part_even_if_the_last_was_left_out() {
+    let mut station = Station::songs(9, 9, 600_000, plain());
+    station.add("talk", 10..11, 1, 59 * 60_000 + 30_000);
+    station.add("talk", 11..12, 1, 20_000);
+    let mut station = station.with("talk", Playlist { slots: slots("daily 05:05-06:05"), exclusive: true, ..plain() });
+    station.play(27 * 3_600, 50);
+    assert_eq!(Vec::from_iter(station.starts_of(10).into_iter().map(|(_, id)| id)), [10, 10]);
+}
+
+#[test]
 fn recorded_programme_in_a_clock_plays_once_too() {
     let mut station = Station::songs(9, 9, 200_000, plain());
     station.add("talk", 10..11, 1, 20 * 60_000);
