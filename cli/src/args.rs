@@ -161,7 +161,7 @@ pub(crate) enum Command {
     },
     #[command(flatten)]
     Drain(DrainCommand),
-    /// List, find and remove cluster members
+    /// List, find and remove cluster members; to add one, see token create
     #[command(subcommand)]
     Node(NodeCommand),
     #[command(flatten)]

@@ -34,8 +34,21 @@ pub(crate) fn parse(line: &[OsString]) -> Result<Args, clap::Error> {
             help::command().try_get_matches_from(line).err().unwrap_or(error)
         }
         ErrorKind::InvalidSubcommand => with_hint(error),
+        ErrorKind::UnknownArgument => with_password_hint(error),
         _ => error,
     })
+}
+
+/// clap would suggest `--password-file`, which is for logging in.
+fn with_password_hint(mut error: clap::Error) -> clap::Error {
+    if error.get(ContextKind::InvalidArg).is_some_and(|option| option.to_string() == "--password") {
+        let hint = "other users can see a command's arguments; give a new password with --password-from FILE, and \
+            that of --user with --password-file FILE";
+        error.remove(ContextKind::SuggestedArg);
+        error.remove(ContextKind::Usage);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
+    }
+    error
 }
 
 fn with_hint(mut error: clap::Error) -> clap::Error {
@@ -56,6 +69,7 @@ mod tests {
         for (typed, hint) in [
             ("join host1", "autoradio-node join"),
             ("library upload a.mp3", "radioctl library add"),
+            ("create-mount /a --password x", "--password-from"),
             ("stauts", "'status'"),
             ("node frobnicate", "'frobnicate'"),
             ("node --help", "Example: radioctl node list"),

@@ -1,6 +1,9 @@
 //! The `listener` command, which lists the connected listeners and manages listener accounts.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::atomic::Ordering,
+};
 
 use autoradio_machine::ListWrite;
 use autoradio_proto::admin::{
@@ -166,7 +169,9 @@ impl Session {
                 0 => format!("listener add {mount}"),
                 added => format!("listener add {mount} (after {added} accounts were added)"),
             };
+            let had_changed = self.has_changed.load(Ordering::Relaxed);
             let reply = self.call(&what, Effect::Changes, call).await?;
+            self.has_changed.store(had_changed || !reply.added.is_empty(), Ordering::Relaxed);
             total.added.extend(reply.added);
             total.existing.extend(reply.existing);
             total.rejected.extend(reply.rejected);

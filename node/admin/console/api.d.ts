@@ -54,9 +54,10 @@ declare namespace Api {
   type ListFoldersReply = { folders: Array<FolderInfo>; total: number };
   type ListMissingReply = { backup_place: string; items: Array<ItemInfo>; unreachable_nodes: Array<string> };
   type ListRecordingsReply = { gaps: Array<RecordingGap>; keep_s: number; shows: Array<RecordedShow>; spans: Array<RecordingSpan>; warnings: Array<string> };
+  type Listener = { connected_s: number; id: number; ip: string; lag_ms: number | null; node: string; user_agent: string };
   type ListenerInfo = { hash_scheme: string; name: string };
   type ListenerRequestInfo = { artist: string; id: string; time_ms: number; title: string; track: string };
-  type Listeners = Page_Listener & { slow: number };
+  type Listeners = { items: Array<Listener>; next_cursor: string | null; slow: number; total: number };
   type Message = { advice: Advice | null; reason: string };
   type MonthsOnAir = { coverage: HistoryCoverage; months: Array<AirTime> };
   type Mount = MountInfo & { warning_messages: Array<Message> };
@@ -84,7 +85,6 @@ declare namespace Api {
   type Page_HookInfo = { items: Array<HookInfo>; next_cursor: string | null; total: number };
   type Page_InvitationInfo = { items: Array<InvitationInfo>; next_cursor: string | null; total: number };
   type Page_ItemInfo = { items: Array<ItemInfo>; next_cursor: string | null; total: number };
-  type Page_Listener = { items: Array<{ connected_s: number; id: number; ip: string; lag_ms: number | null; node: string; user_agent: string }>; next_cursor: string | null; total: number };
   type Page_ListenerInfo = { items: Array<ListenerInfo>; next_cursor: string | null; total: number };
   type Page_MountRow = { items: Array<MountRow>; next_cursor: string | null; total: number };
   type Page_MountSetting = { items: Array<MountSetting>; next_cursor: string | null; total: number };
@@ -124,7 +124,7 @@ declare namespace Api {
   type Session = { csrf_token: string | null; default_mount: string | null; expires_ms: number | null; is_self_signed: boolean; kind: string; mount: string | null; name: string; nodes: Array<string>; prefixes: Array<string>; role: string; station_name: string; ticket: string | null; timezone: string };
   type SessionLengthCount = { from_s: number; sessions: number };
   type SettingField = { choices: Array<string>; default: string | null; field: string; help: string; kind: string; label: string; limits: string | null; max: number | null; min: number | null; name: string; placeholder: string | null; required: boolean };
-  type SettingInfo = { changed: boolean; default: string; is_default: boolean; name: string; value: string; warning: string };
+  type SettingInfo = { changed: boolean | null; default: string; is_default: boolean; name: string; value: string; warning: string };
   type ShowCertificateReply = { acme: AcmeInfo | null; certificate: CertificateInfo | null; loading_problem: string };
   type ShowInfo = { changes: Array<BroadcastInfo>; etag: string; feed_path: string; feed_problems: Array<string>; id: string; mount: string; next: BroadcastInfo | null; settings: ShowSettings | null };
   type ShowSettings = { author: string | null; category: string | null; cover: string | null; description: string | null; djs: Array<string>; email: string | null; expire_s: number | null; explicit: boolean | null; finish_track: boolean | null; from: string | null; guid: string | null; inserts: boolean | null; language: string | null; listen_again: boolean | null; moved_to: string | null; name: string | null; playlist: string | null; podcast: boolean | null; relay_allow_private: boolean | null; relay_urls: Array<string>; repeat_of: string | null; runs: string | null; slots: Array<string>; track: string | null; until: string | null };

@@ -144,7 +144,7 @@ impl Station {
 }
 
 /// An export, with the secrets that it lacks.
-fn with_secrets(export: &str) -> String {
+fn with_secrets(export: &str, source_hash: &str) -> String {
     let mut file: toml::Table = export.parse().expect("TOML");
     let value = |text: &str| text.parse::<toml::Value>().expect("a TOML value");
     let set = |item: &mut toml::Value, key: &str, text: &str| {
@@ -154,7 +154,8 @@ fn with_secrets(export: &str) -> String {
     set(&mut file["cluster"], "acme-eab", r#"{ env = "EAB" }"#);
     set(&mut file["hooks"][0], "url", r#"{ env = "HOOK_URL" }"#);
     set(&mut file["alerts"][0], "url", r#"{ env = "ALERT_URL" }"#);
-    set(&mut file["/open"], "password", &format!(r#"{{ hash = "{HASH}" }}"#));
+    set(&mut file["/open"], "password", &format!(r#"{{ hash = "{source_hash}" }}"#));
+    set(&mut file["/open"]["listeners"]["ben"], "password", &format!(r#"{{ hash = "{HASH}" }}"#));
     set(&mut file["/members"], "password", from_file);
     set(&mut file["/live"]["djs"]["anna"], "password", from_file);
     set(&mut file["/members"]["listeners"]["ben"], "password", from_file);
@@ -172,12 +173,13 @@ async fn export_and_its_secrets_give_an_empty_cluster_the_same_configuration_and
     assert!(!export.contains("secret") && !export.contains("198.51.100.1"), "{export}");
     first.assert_changes_nothing(&export).await;
 
+    let complete = with_secrets(&export, &autoradio_cluster::password::hash("U*U".into()).await.unwrap());
     assert_eq!(second.try_apply(&export, "").await.0, 2, "the secrets are missing");
-    assert_eq!(second.apply(&with_secrets(&export), " --dry-run").await["changed"], false);
+    assert_eq!(second.apply(&complete, " --dry-run").await["changed"], false);
     assert_eq!(second.run("export").await, empty);
-    assert_eq!(second.apply(&with_secrets(&export), "").await["changed"], true);
+    assert_eq!(second.apply(&complete, "").await["changed"], true);
     assert_eq!(second.run("export").await, export);
-    second.assert_changes_nothing(&with_secrets(&export)).await;
+    second.assert_changes_nothing(&complete).await;
     let password = "a secret from a file";
     assert!(second.can_log_in("carla", password).await && second.can_log_in("anna", password).await);
     assert_eq!(second.status_of("PUT /open", "source", "U*U").await, 200);

@@ -36,8 +36,12 @@ impl From<ConnectedInfo> for Listener {
 
 #[derive(Serialize, ToSchema)]
 struct Listeners {
-    #[serde(flatten)]
-    page: Page<Listener>,
+    items: Vec<Listener>,
+    /// The `cursor` of the next page. Null on the last page.
+    #[schema(required)]
+    next_cursor: Option<String>,
+    /// The number of listeners on all pages.
+    total: usize,
     /// How often a listener has missed audio or was dropped for being too slow, since each node started.
     slow: u64,
 }
@@ -59,8 +63,9 @@ async fn list_listeners(
     let all = api.admin.connected_listeners(&login.requester(), &mount.name()).await?;
     let matches = search.matcher();
     let found = all.listeners.into_iter().map(Listener::from).filter(|it| matches(&[&it.ip, &it.user_agent, &it.node]));
-    let page = paging.page(found.collect(), |listener: &Listener| listener.id.to_string())?;
-    Ok(Json(Listeners { page, slow: all.slow }))
+    let Page { items, next_cursor, total } =
+        paging.page(found.collect(), |listener: &Listener| listener.id.to_string())?;
+    Ok(Json(Listeners { items, next_cursor, total, slow: all.slow }))
 }
 
 /// Disconnect a listener

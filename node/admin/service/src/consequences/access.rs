@@ -30,7 +30,10 @@ fn is_open(catalog: &Catalog, name: &MountName) -> bool {
 
 fn of_listeners(Change { before, after, .. }: Change<'_>, name: &MountName, mount: &Mount) -> Vec<String> {
     if !is_open(after, name) {
-        return Vec::new();
+        let was_heard = before.origins.contains_key(name) && is_open(before, name);
+        return Vec::from_iter(
+            was_heard.then(|| format!("{name} is on air, and disconnects the listeners who lack access.")),
+        );
     }
     let was_closed = before.mounts.contains_key(name) && !is_open(before, name);
     let private = mount.fallback_mounts().filter(|it| !is_open(after, it) && has_fallback(after, name, it));

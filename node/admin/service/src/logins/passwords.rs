@@ -50,6 +50,12 @@ pub(crate) enum Holder<'a> {
 
 /// Checks and hashes a password that the caller has chosen.
 pub(crate) async fn hash_chosen(holder: Holder<'_>, password: String) -> Result<String, Status> {
+    if password == autoradio_text::redact::HIDDEN
+        || (password.starts_with('$') && password::check_hash(&password).is_ok())
+    {
+        let advice = r#"in a file, give a hash as { hash = "…" }"#;
+        return Err(failure::invalid(format!("the new password is a hash or a placeholder; {advice}")));
+    }
     match holder {
         Holder::Person(name) => check_choice(name, &password)?,
         Holder::Program if password.contains(char::is_control) => return Err(failure::invalid(NO_CONTROL_CHARACTERS)),

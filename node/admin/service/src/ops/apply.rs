@@ -85,6 +85,7 @@ pub(super) async fn run(
     // A caller who changes their own role or password cannot write afterwards.
     let who = raft.identify(caller).await.map_err(|refusal| from_refusal(&refusal))?;
     late.steps.sort_by_key(|(write, _)| write.user().map(|name| name == who.name()));
+    plan.warnings.append(&mut late.warnings);
     check_against_store(context, &catalog, &plan)?;
     if dry_run {
         plan.warnings

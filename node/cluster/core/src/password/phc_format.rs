@@ -63,7 +63,7 @@ impl ParsedHash {
                 Err(invalid!("costs too much to check: the highest accepted bcrypt cost is {BCRYPT_COST_MAX}"))
             };
         }
-        let invalid = || invalid!("is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)");
+        let invalid = || invalid!("is not a password hash, such as $argon2id$…; give the password itself instead");
         let phc = Some(text).filter(|text| text.len() <= TEXT_BYTES_MAX).and_then(|text| PasswordHash::new(text).ok());
         let phc = phc.ok_or_else(invalid)?;
         let (salt, key) = (phc.salt.ok_or_else(invalid)?, phc.hash.ok_or_else(invalid)?);

@@ -6,7 +6,7 @@ use autoradio_text::redact;
 use tonic::Status;
 
 use super::{
-    report::{Subject, changed},
+    report::{Subject, changed, stays_beside},
     writes::{Write, Writes},
 };
 use crate::ops::{
@@ -64,9 +64,14 @@ pub(super) fn plan(catalog: &Catalog, wanted: &[HookInfo], prune: bool, writes: 
             None => all.push(hook),
         }
     }
-    for hook in unmatched.iter().filter(|_| prune) {
-        changes.push(subject(&label(&exported(hook))).deleted());
-        all.retain(|other| other.id != hook.id);
+    for hook in &unmatched {
+        let name = label(&exported(hook));
+        if prune {
+            changes.push(subject(&format!("{name}, id {}", hook.id)).deleted());
+            all.retain(|other| other.id != hook.id);
+        } else if changes.iter().any(|change| change.action == "create" && change.item == name) {
+            writes.warnings.push(subject(&name).about(&stays_beside(hook.id)));
+        }
     }
     if !changes.is_empty() {
         let checked = Hook::list_from_json(&Hook::list_to_json(&all));

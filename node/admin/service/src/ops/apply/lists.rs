@@ -228,10 +228,15 @@ pub(super) fn plan_alerts(
         after.alerts = all.into();
     }
     let mut all = after.alerts.to_vec();
-    for alert in unmatched.iter().filter(|_| prune) {
+    for alert in &unmatched {
         let name = name(alert.channel.name(), &alert.url);
-        report.changes.push(Subject { mount: "", kind: "alert", name: &name }.deleted());
-        all.retain(|other| other.id != alert.id);
+        let subject = Subject { mount: "", kind: "alert", name: &name };
+        if prune {
+            report.changes.push(subject.deleted());
+            all.retain(|other| other.id != alert.id);
+        } else if report.changes.iter().any(|change| change.action == "create" && change.item == name) {
+            report.warnings.push(subject.about(&super::report::stays_beside(alert.id)));
+        }
     }
     Ok((all, report))
 }

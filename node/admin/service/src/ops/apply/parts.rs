@@ -100,6 +100,9 @@ impl Parts<'_> {
             let mut changes = difference::of_settings(&old, &dj.read());
             if before.as_ref().is_some_and(|before| before.password_hash != dj.password_hash) {
                 changes.push(changed_password());
+                if self.view.catalog.origins.get(self.name).is_some_and(|claim| claim.origin.dj == *name) {
+                    report.warnings.push(subject.about("the new password disconnects them, and they are on air"));
+                }
             }
             let change = subject.saved(before.is_some(), changes);
             report

@@ -126,7 +126,10 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
     unchanged += report.unchanged;
     warnings.append(&mut report.warnings);
     let alerts = request.alerts.as_ref().map(|wanted| lists::plan_alerts(&after.catalog, &wanted.items, request.prune));
-    let alerts = alerts.transpose()?.inspect(|(_, report)| unchanged += report.unchanged);
+    let alerts = alerts.transpose()?.inspect(|(_, report)| {
+        unchanged += report.unchanged;
+        warnings.extend_from_slice(&report.warnings);
+    });
     let alerts = alerts.map(|(all, report)| (all, report.changes)).filter(|(_, changes)| !changes.is_empty());
     check_all(view, &after)?;
     Ok(Plan { mounts, playlists, downloads, aliases, alerts, unchanged, warnings, after: after.catalog })
@@ -158,6 +161,9 @@ fn set_password_hash(
         return Ok(());
     }
     check_given_hash(hash).map_err(|reason| invalid_mount(name, reason))?;
+    if hash.starts_with("$2") {
+        return Err(invalid_mount(name, "the hash of a mount's password must be Argon2id, not bcrypt"));
+    }
     if !view.catalog.mounts.contains_key(name) {
         hash.clone_into(&mut mount.password_hash);
         return Ok(());

@@ -48,6 +48,11 @@ pub(super) fn changed(name: &str, old: String, new: String) -> Option<SettingCha
     (old != new).then(|| SettingChange { name: name.into(), old, new })
 }
 
+/// The warning about a new alert or webhook that may be meant to replace one with another secret in its URL.
+pub(super) fn stays_beside(id: u64) -> String {
+    format!("another one with this server stays; to replace that instead, write id = {id}, or use --prune")
+}
+
 pub(super) fn changed_password() -> SettingChange {
     SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() }
 }

@@ -62,7 +62,13 @@ pub(super) fn plan(
     for user in wanted {
         let step = plan_user(stored.get(&user.name), user, &check_role);
         match step.map_err(|status| subject(&user.name).failed(&status))? {
-            Some((write, change)) => writes.push(write, vec![change]),
+            Some((write, change)) => {
+                if matches!(write, Write::EditUser { password_hash: Some(_), .. }) {
+                    let effect = "the new password ends their sessions, API tokens and signed links";
+                    writes.warnings.push(subject(&user.name).about(effect));
+                }
+                writes.push(write, vec![change]);
+            }
             None => writes.unchanged += 1,
         }
     }

@@ -47,6 +47,7 @@ pub(super) struct Writes {
     pub(super) steps: Vec<(Write, Vec<MountChange>)>,
     /// The number of listed items that stay as they are.
     pub(super) unchanged: usize,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Writes {
