@@ -190,6 +190,8 @@ do_what_is_mentioned() {
     run 1 'radioctl check'
     run 1 'radioctl show-mount /live.mp3'
     run 1 'radioctl show week /live.mp3'
+    run 1 'radioctl listener connected /live.mp3'
+    run 1 'radioctl apply --help' '\[cluster]'
     run 1 'radioctl auth disable'
     run 1 'radioctl --server 127.0.0.1 list-mounts' /live.mp3
     run 1 'cp /etc/icecast2/icecast.xml . && radioctl import icecast.xml --dry-run'
