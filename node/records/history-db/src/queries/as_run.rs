@@ -93,7 +93,9 @@ pub(crate) fn each_item(
         let counted = items.iter().filter(|_| listing.with_audience);
         let heard = Vec::from_iter(counted.map(|item| Heard { mount: &item.row.mount, periods: &item.periods }));
         for (index, audience) in reader.count(db, &widened(&day), &unrecorded, &heard)? {
-            items[index].row.audience = Some(audience);
+            // A first burst is dated back by its length, but has no audio from a time off air.
+            let is_unheard = items[index].row.kind == ItemKind::OffAir && audience.listened_ms == 0;
+            items[index].row.audience = Some(if is_unheard { Default::default() } else { audience });
         }
         items.into_iter().try_for_each(&mut visit)?;
         let firsts =

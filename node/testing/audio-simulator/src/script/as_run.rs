@@ -11,6 +11,9 @@ use crate::{
     week::START_WALL_MS,
 };
 
+/// The nodes learn of the end of a silence from load reports, so it is logged up to this much later.
+const SILENCE_NOTE_LAG_MS: u64 = 2_000;
+
 /// The output of radioctl.
 pub(crate) struct Reports {
     /// `history --all`.
@@ -48,14 +51,16 @@ impl<'a> Item<'a> {
         let is_near = self.period.start < block.end_ms() + TOLERANCE_MS && block.at_ms < self.period.end + TOLERANCE_MS;
         let is_track =
             |hz: u64| script.tracks.iter().any(|it| u64::from(it.tone_hz) == hz && self.text.ends_with(it.title()));
-        is_near
-            && match block.sound {
-                Sound::Tone(hz) => matches!(self.kind, "song" | "insert") && is_track(hz),
-                Sound::Source(letter) if block.peak >= SILENT_PEAK => {
-                    self.kind == "untitled" || self.text.starts_with(letter)
+        let is_noted_late = self.kind == "silence" && self.period.end.abs_diff(block.at_ms) <= SILENCE_NOTE_LAG_MS;
+        is_noted_late
+            || is_near
+                && match block.sound {
+                    Sound::Tone(hz) => matches!(self.kind, "song" | "insert") && is_track(hz),
+                    Sound::Source(letter) if block.peak >= SILENT_PEAK => {
+                        self.kind == "untitled" || self.text.starts_with(letter)
+                    }
+                    Sound::Source(_) | Sound::Silence => self.kind == "silence",
                 }
-                Sound::Source(_) | Sound::Silence => self.kind == "silence",
-            }
     }
 
     /// The listeners whose audio overlaps the item by more than `margin_ms`, which may be negative.
@@ -106,6 +111,8 @@ impl Reports {
         let outage_s =
             entries.filter(|it| it["kind"] == "silence" || it["kind"] == "off_air").map(|it| number(&it["length_s"]));
         let is_untitled = items.iter().any(|it| it.kind == "untitled" && it.length_s > 3.0);
+        // The time before a mount's first audio is no outage.
+        let idle_s: f64 = items.iter().take_while(|it| it.kind == "off_air").map(|it| it.length_s).sum();
         let sums = [
             ("the mount's time", length_s(|_| true), (end_ms.unwrap_or(0) - start_ms) as f64 / 1e3, 1.0),
             (
@@ -114,7 +121,7 @@ impl Reports {
                 number(&self.stats["total"]["listener_hours"]) * 3_600.0,
                 1.0,
             ),
-            ("the outages", length_s(|it| matches!(it.kind, "silence" | "off_air")), outage_s.sum(), 1.0),
+            ("the outages", length_s(|it| matches!(it.kind, "silence" | "off_air")) - idle_s, outage_s.sum(), 1.0),
             (
                 "the reported plays",
                 items.iter().filter(|it| it.kind == "song").count() as f64,
