@@ -76,10 +76,12 @@ impl Anonymizer {
     /// The random number generator failed.
     pub fn refresh(&self, now_ms: u64, today: &Range<u64>) -> Result<(), TrustError> {
         let (raft, view) = (&self.0.0.ctx.raft, self.0.0.ctx.view.now());
-        let spare = [trust::random()?, trust::random()?].map(|secret| DailyKey { made_ms: now_ms, secret });
+        let is_alone = view.catalog.members.keys().eq([&view.me]);
+        // A lone node uses its key at once, so that key must win against that of a node that joins at this moment.
+        let made_ms = now_ms.saturating_sub(if is_alone { AGREEMENT_MS } else { 0 });
+        let spare = [trust::random()?, trust::random()?].map(|secret| DailyKey { made_ms, secret });
         let others = view.loads.values().map(|report| &report.load.listener_keys);
         let [current, next] = self.lock().agree(others, today, spare);
-        let is_alone = view.catalog.members.keys().eq([&view.me]);
         let is_agreed = is_alone || (now_ms.abs_diff(current.made_ms) >= AGREEMENT_MS && raft.claims().is_informed());
         let [current, next] = match raft.read(Machine::stored_listener_key) {
             // The upgrade has not destroyed it yet, so other nodes still use it.
