@@ -79,8 +79,11 @@ impl Session {
             node = status.nodes.into_iter().find(|node| node.name == status.answered_by);
         }
         let commit = Some(autoradio_version::COMMIT).filter(|commit| !commit.is_empty());
-        let node_line = node.as_ref().map(|it| sanitize::line(&format!("node {} {}", it.name, it.version)) + "\n");
-        let text = || format!("radioctl {}\n{}", autoradio_version::DESCRIPTION, node_line.unwrap_or_default());
+        if let Some(node) = &node {
+            // Scripts read standard output as one line.
+            self.explain(&(sanitize::line(&format!("node {} {}", node.name, node.version)) + "\n"))?;
+        }
+        let text = || format!("radioctl {}\n", autoradio_version::DESCRIPTION);
         let node_version = node.map(|node| node.version);
         Ok(self.format_outcome(text, || Version { version: env!("CARGO_PKG_VERSION"), commit, node_version }))
     }

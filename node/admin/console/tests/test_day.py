@@ -87,7 +87,7 @@ class PlaylistTest(DayCase):
         self.add_playlist("spots", ["Shop"], requests=True)
         page = self.open("music/playlists")
         for rule, field, text, summary in (
-            ("insert_at_times", "Times of the day", "4:45pm, 7:59:50", "at 07:59:50, 16:45, on the second"),
+            ("insert_at_times", "Times of the day", "4:45pm, 7:59:50am", "at 07:59:50, 16:45, on the second"),
             ("jingle_every_songs", "Tracks between inserts", "3", "after every 3 tracks"),
             ("insert_every_ms", "Minutes between inserts", "20", "every 20 min"),
             ("jingle_at_minute", "Minute of the hour", "0", "at minute 0 of each hour"),

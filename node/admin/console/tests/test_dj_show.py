@@ -291,6 +291,8 @@ class OwnFilesTest(ShowTest):
         go_on_air(page)
         press(page, "Play")
         self.assertEqual(self.wait_for_titles("/reload", ["third"])[0]["artist"], "Oscar")
+        # The play log leaves out a song of less than a second.
+        time.sleep(2)
         press(page, "Play now: Al - Own")
         self.assertEqual(self.wait_for_titles("/reload", ["third", "Own"])[1]["artist"], "Al")
 

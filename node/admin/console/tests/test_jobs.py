@@ -233,6 +233,7 @@ class JobsTest(test_day.DayCase):
         page.get_by_label("Select all 2").click()
         press(page.get_by_role("group", name="Selection"), "Delete")
         press(self.dialog, "Delete")
+        press(page.get_by_role("dialog", name="This change does more"), "Make the change")
         expect(page.get_by_text("This folder has no tracks")).to_be_visible()
         self.follow("Bin")
         press(page, "Restore: Track Calm/1.flac")

@@ -54,7 +54,7 @@ class MusicTest(support.BrowserTest):
 
         page.get_by_role("link", name="Playlists").click()
         page.get_by_role("link", name="New playlist").click()
-        page.get_by_label("Name").fill("<b>night")
+        page.get_by_label("Name", exact=True).fill("<b>night")
         page.get_by_label("Play", exact=True).select_option("some")
         press(page, "Add a folder")
         press(dialog, f"{album.name} 3")

@@ -97,7 +97,7 @@ class Setup(support.BrowserTest):
         expect(page.get_by_text("Added 1 track")).to_be_visible()
         self.step("Choose a playlist")
         follow(page, "New playlist")
-        page.get_by_label("Name").fill("all")
+        page.get_by_label("Name", exact=True).fill("all")
         press(page, "Create playlist")
         press(page, "Put on mount: all")
         press(page.get_by_role("dialog"), "Put on mount")
