@@ -232,7 +232,11 @@ impl Session {
     pub(crate) async fn list_tracks(&self, what: &str, request: ListTracksRequest) -> Result<Vec<TrackInfo>, CliError> {
         let mut tracks = Vec::new();
         loop {
-            let request = ListTracksRequest { offset: tracks.len().try_into().unwrap_or(u32::MAX), ..request.clone() };
+            let request = ListTracksRequest {
+                offset: tracks.len().try_into().unwrap_or(u32::MAX),
+                fills_reply: true,
+                ..request.clone()
+            };
             let call = async |mut library: Library| library.list_tracks(request).await;
             let page = self.call(what, Effect::Reads, call).await?;
             let is_last = page.tracks.is_empty() || tracks.len() + page.tracks.len() >= page.total as usize;

@@ -92,13 +92,15 @@ impl Session {
                 self.put_playlist(playlist, mount, Some(clear.names())).await
             }
             PlaylistCommand::List => {
-                let playlists = self.playlists("playlist list").await?;
+                let playlists = self.playlists("playlist list", Vec::new()).await?;
                 let to_json = || json!({"playlists": playlists.iter().map(json::playlist).collect::<Vec<_>>()});
                 Ok(self.format_outcome(|| render::playlists(&playlists, self.style), to_json))
             }
             PlaylistCommand::Show { name } => {
                 let what = format!("playlist show {name}");
-                let Some(playlist) = self.playlists(&what).await?.into_iter().find(|it| it.name == *name) else {
+                let Some(playlist) =
+                    self.playlists(&what, vec![name.clone()]).await?.into_iter().find(|it| it.name == *name)
+                else {
                     let status = Status::not_found("no such playlist; see radioctl playlist list");
                     return Err(CliError::Rejected { what, status });
                 };
@@ -118,8 +120,10 @@ impl Session {
         }
     }
 
-    async fn playlists(&self, what: &str) -> Result<Vec<PlaylistInfo>, CliError> {
-        let call = async |mut library: Library| library.list_playlists(ListPlaylistsRequest {}).await;
+    async fn playlists(&self, what: &str, names: Vec<String>) -> Result<Vec<PlaylistInfo>, CliError> {
+        let call = async |mut library: Library| {
+            library.list_playlists(ListPlaylistsRequest { names, omits_totals: false }).await
+        };
         Ok(self.call(what, Effect::Reads, call).await?.playlists)
     }
 
@@ -135,12 +139,6 @@ impl Session {
         let mut warnings = Vec::new();
         let content = self.playlist_content(&what, &args.content, &mut warnings).await?;
         args.settings.check_edit(create || content.is_some() || mount.is_some(), &clear).map_err(CliError::Usage)?;
-        // A node without entity tags would ignore `clear`, and apply the rest.
-        if !clear.is_empty() && self.playlists(&what).await?.iter().any(|playlist| playlist.etag.is_empty()) {
-            return Err(CliError::Usage(
-                "this node's release cannot clear a playlist's settings; upgrade it, or give the default value".into(),
-            ));
-        }
         let settings = args.settings.resolve(self).await?;
         // A rule of 0 songs removes the rule.
         let sent = PlaylistSettings { jingle_every_songs: None, ..settings.clone() };

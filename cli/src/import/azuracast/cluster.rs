@@ -50,7 +50,9 @@ impl Cluster {
             fields.insert(PASSWORD.into(), HEXLOWER.encode(&dj.sha256).into());
             fields.extend((kind == Kind::User && dj.is_foreign).then(|| (FOREIGN_HASH.into(), true.into())));
         }
-        let call = async |mut it: Library| it.list_playlists(ListPlaylistsRequest {}).await;
+        let call = async |mut it: Library| {
+            it.list_playlists(ListPlaylistsRequest { names: Vec::new(), omits_totals: true }).await
+        };
         for playlist in session.call(COMMAND, Reads, call).await?.playlists {
             cluster.add_playlist(playlist);
         }

@@ -16,5 +16,5 @@ pub use broadcast::{Broadcast, all_broadcasts, broadcast_at, broadcasts, counter
 pub use calendar::{add_days, daily_times, day_ms, in_week, local_time};
 pub use dj::{Access, DjTimes, EARLY_MS};
 pub use playlist::{airings, due_periods, is_due};
-pub use timetable::{Airtime, Overlap, on_air, overlaps, timetable};
+pub use timetable::{Airtime, Overlap, OverlapFinder, on_air, timetable};
 pub use zone::{UnknownTimeZone, cached_time_zone, local_rules, local_zone, time_zone};

@@ -191,7 +191,8 @@ fn rarer_show_wins_and_then_the_later_one() {
     assert_eq!(listing(&shows, "01-05T00:00", "01-06T00:00"), expected);
     assert_eq!(listing(&shows, "01-05T15:00", "01-05T15:01"), expected[2..3]);
     let mount = Mount { shows: shows.to_vec(), ..Mount::default() };
-    let found = overlaps(&mount, shows[2].id, &berlin(), ms("01-01T00:00"));
+    let zone = berlin();
+    let found = OverlapFinder::new(&mount, &zone).of_show(shows[2].id, ms("01-01T00:00"));
     let mut found: Vec<_> = found.iter().map(|it| (&*it.winner.show.name, &*it.loser.show.name)).collect();
     found.sort_unstable();
     assert_eq!(found, [("gala", "jazz"), ("jazz", "day")]);

@@ -94,24 +94,53 @@ pub fn on_air<'a>(mount: &'a Mount, zone: &TimeZone, now_ms: u64) -> Option<Airt
     timetable(mount, zone, &(now_ms..now_ms.saturating_add(1))).pop()
 }
 
-/// For each show that overlaps the show `id` within a year, the first overlap that it wins and the first that it loses.
-#[must_use]
-pub fn overlaps<'a>(mount: &'a Mount, id: UniqueId, zone: &TimeZone, now_ms: u64) -> Vec<Overlap<'a>> {
-    let Some(show) = mount.show(id) else { return Vec::new() };
-    let start_ms = now_ms.max(calendar::day_ms(zone, show.times.from).start);
-    let year = now_ms..start_ms + 366 * DAY_MS;
-    let mut found = BTreeMap::new();
-    for own in broadcasts(show, zone, &year) {
-        let during = own.period.start.max(now_ms)..own.period.end;
-        for other in of_mount(mount, zone, &during) {
-            if (other.show.id, other.regular_start) == (id, own.regular_start) {
-                continue;
-            }
-            let (winner, loser) = if rank(&own) > rank(&other) { (own.clone(), other) } else { (other, own.clone()) };
-            found.entry((winner.show.id, loser.show.id)).or_insert(Overlap { winner, loser });
-        }
+/// Finds the overlaps of a mount's shows. It works out each week only once, however many shows it is asked about.
+#[derive(Debug)]
+pub struct OverlapFinder<'a> {
+    mount: &'a Mount,
+    zone: &'a TimeZone,
+    /// The broadcasts that reach into each day since 1970, for the weeks that were needed so far.
+    by_day: BTreeMap<u64, Vec<Broadcast<'a>>>,
+}
+
+impl<'a> OverlapFinder<'a> {
+    #[must_use]
+    pub fn new(mount: &'a Mount, zone: &'a TimeZone) -> Self {
+        Self { mount, zone, by_day: BTreeMap::new() }
     }
-    let mut found: Vec<_> = found.into_values().collect();
-    found.sort_by_key(|overlap| overlap.period().start);
-    found
+
+    fn of_day(&mut self, day: u64) -> &[Broadcast<'a>] {
+        if !self.by_day.contains_key(&day) {
+            let first = day - day % 7;
+            let week = of_mount(self.mount, self.zone, &(first * DAY_MS..(first + 7) * DAY_MS));
+            for day in first..first + 7 {
+                let of_day = week.iter().filter(|it| overlap(&it.period, &(day * DAY_MS..(day + 1) * DAY_MS)));
+                self.by_day.insert(day, of_day.cloned().collect());
+            }
+        }
+        &self.by_day[&day]
+    }
+
+    /// For each show that overlaps the show `id` within a year, the first overlap that it wins and the first that it loses.
+    pub fn of_show(&mut self, id: UniqueId, now_ms: u64) -> Vec<Overlap<'a>> {
+        let Some(show) = self.mount.show(id) else { return Vec::new() };
+        let start_ms = now_ms.max(calendar::day_ms(self.zone, show.times.from).start);
+        let mut found = BTreeMap::new();
+        for own in broadcasts(show, self.zone, &(now_ms..start_ms + 366 * DAY_MS)) {
+            let during = own.period.start.max(now_ms)..own.period.end;
+            for day in during.start / DAY_MS..during.end.div_ceil(DAY_MS) {
+                for other in self.of_day(day).iter().filter(|other| overlap(&other.period, &during)) {
+                    if (other.show.id, other.regular_start) == (id, own.regular_start) {
+                        continue;
+                    }
+                    let (winner, loser) = if rank(&own) > rank(other) { (&own, other) } else { (other, &own) };
+                    let first = || Overlap { winner: winner.clone(), loser: loser.clone() };
+                    found.entry((winner.show.id, loser.show.id)).or_insert_with(first);
+                }
+            }
+        }
+        let mut found: Vec<_> = found.into_values().collect();
+        found.sort_by_key(|overlap| overlap.period().start);
+        found
+    }
 }

@@ -65,11 +65,12 @@ struct State {
 }
 
 impl Basis {
-    fn is_same(&self, other: &Self) -> bool {
+    /// Whether `planned`, which was made for these inputs, also holds for `other`.
+    fn holds_for(&self, other: &Self, name: &MountName, planned: &Programme) -> bool {
         let (old, new) = (&self.library, &other.library);
-        old.tracks.ptr_eq(&new.tracks)
+        !planned.is_outdated_by(old, new)
             && old.playlists.ptr_eq(&new.playlists)
-            && old.queues.ptr_eq(&new.queues)
+            && old.queues.get(name) == new.queues.get(name)
             && (&self.mount, &self.playable, &self.agenda) == (&other.mount, &other.playable, &other.agenda)
             && (&self.zone, &self.state) == (&other.zone, &other.state)
     }
@@ -194,7 +195,7 @@ impl<'a> Preparer<'a> {
             agenda,
             zone,
         };
-        if !self.draft.as_ref().is_some_and(|draft| draft.basis.is_same(&basis)) {
+        if !self.draft.as_ref().is_some_and(|draft| draft.basis.holds_for(&basis, self.name, &draft.programme)) {
             let (basis, new, mixes) = self.plan(basis, old.clone(), situation).await?;
             self.note_plan(&basis, &old, &new, situation);
             self.job.take_if(|job| new.segments.iter().all(|segment| segment.id != job.segment.id));

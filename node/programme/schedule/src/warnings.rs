@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Mount, show::Show};
 use autoradio_text::duration;
-use autoradio_timetable::{self as timetable, DjTimes, Overlap};
+use autoradio_timetable::{self as timetable, DjTimes, Overlap, OverlapFinder};
 
 use crate::{Schedule, next_broadcast};
 
@@ -14,10 +14,21 @@ const OVERLAPS_MAX: usize = 10;
 /// The warnings about a new or changed show.
 #[must_use]
 pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, show: &Show) -> Vec<String> {
+    after_one_of_many(schedule, &mut OverlapFinder::new(schedule.mount, schedule.zone), before, show)
+}
+
+/// Like [`after_change`]. The shows of one change share `finder`.
+#[must_use]
+pub fn after_one_of_many(
+    schedule: &Schedule<'_>,
+    finder: &mut OverlapFinder<'_>,
+    before: Option<&Show>,
+    show: &Show,
+) -> Vec<String> {
     let mut warnings = Vec::new();
     let has_new_times = show.has_times() && before.is_none_or(|before| before.times != show.times);
     if has_new_times {
-        let mut overlaps = with_shows(schedule, show);
+        let mut overlaps = with_shows(schedule, finder, show);
         overlaps.extend(with_slots(schedule, show));
         if overlaps.len() > OVERLAPS_MAX {
             let more = overlaps.drain(OVERLAPS_MAX..).count();
@@ -68,7 +79,7 @@ fn time_text(schedule: &Schedule<'_>, start_ms: u64, end_ms: u64) -> String {
     format!("{}-{end}", start.strftime("%a %Y-%m-%d %H:%M"))
 }
 
-fn with_shows(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
+fn with_shows(schedule: &Schedule<'_>, finder: &mut OverlapFinder<'_>, show: &Show) -> Vec<String> {
     let describe = |overlap: &Overlap<'_>| {
         let (winner, loser, period) = (&overlap.winner.show.name, &overlap.loser.show.name, overlap.period());
         let time = time_text(schedule, period.start, period.end);
@@ -77,7 +88,7 @@ fn with_shows(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
         }
         format!("{winner:?} and {loser:?} overlap, first on {time}; {winner:?} wins, because {}", overlap.reason())
     };
-    timetable::overlaps(schedule.mount, show.id, schedule.zone, schedule.now_ms).iter().map(describe).collect()
+    finder.of_show(show.id, schedule.now_ms).iter().map(describe).collect()
 }
 
 /// The overlaps with the weekly slots of DJs who do not belong to the show.

@@ -91,8 +91,8 @@ struct PlaylistEntries {
     streams: usize,
 }
 
-async fn all(api: &Api, login: &Login) -> Result<Vec<PlaylistInfo>, Problem> {
-    Ok(api.admin.list_playlists(login.request(ListPlaylistsRequest {})).await?.into_inner().playlists)
+async fn listed(api: &Api, login: &Login, request: ListPlaylistsRequest) -> Result<Vec<PlaylistInfo>, Problem> {
+    Ok(api.admin.list_playlists(login.request(request)).await?.into_inner().playlists)
 }
 
 /// List the playlists
@@ -107,7 +107,13 @@ async fn list_playlists(
     login: Login,
     Query(paging): Query<Paging>,
 ) -> Result<Json<Page<PlaylistInfo>>, Problem> {
-    paging.page(all(&api, &login).await?, |playlist| playlist.name.clone()).map(Json)
+    let all = listed(&api, &login, ListPlaylistsRequest { names: Vec::new(), omits_totals: true }).await?;
+    let mut page = paging.page(all, |playlist| playlist.name.clone())?;
+    if !page.items.is_empty() {
+        let names = page.items.into_iter().map(|playlist| playlist.name).collect();
+        page.items = listed(&api, &login, ListPlaylistsRequest { names, omits_totals: false }).await?;
+    }
+    Ok(Json(page))
 }
 
 /// Create a playlist
@@ -142,7 +148,8 @@ async fn get_playlist(
     login: Login,
     Path(NamePath { name }): Path<NamePath>,
 ) -> Result<Tagged<PlaylistInfo>, Problem> {
-    let found = all(&api, &login).await?.into_iter().find(|playlist| playlist.name == name);
+    let found =
+        listed(&api, &login, ListPlaylistsRequest { names: vec![name.clone()], omits_totals: false }).await?.pop();
     let playlist = found.ok_or_else(|| Problem::not_found(format!("there is no playlist named {name}")))?;
     Ok(tagged(playlist.etag.clone(), playlist))
 }

@@ -89,8 +89,17 @@ async fn list_tracks(
     let (offset, limit) = paging.window()?;
     let [search, folder, playlist, sort] =
         [filter.q, filter.folder, filter.playlist, filter.sort].map(Option::unwrap_or_default);
-    let request =
-        ListTracksRequest { search, folder, playlist, mount: filter.mount, tracks: Vec::new(), offset, limit, sort };
+    let request = ListTracksRequest {
+        search,
+        folder,
+        playlist,
+        mount: filter.mount,
+        tracks: Vec::new(),
+        fills_reply: false,
+        offset,
+        limit,
+        sort,
+    };
     let reply = api.admin.list_tracks(login.request(request)).await?.into_inner();
     Ok(Json(TrackPage::new(reply, offset)))
 }

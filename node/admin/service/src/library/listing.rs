@@ -6,10 +6,12 @@ use autoradio_machine::library::{Track, TrackId};
 use autoradio_proto::{
     admin::{
         FolderInfo, ListFoldersReply, ListFoldersRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX,
+        TrackInfo,
     },
     failure,
 };
 use autoradio_text::{invalid, unicode};
+use prost::Message;
 use tonic::Status;
 
 use super::{Visible, parse_owner, playlists, tracks::info};
@@ -18,6 +20,8 @@ use super::{Visible, parse_owner, playlists, tracks::info};
 const SEARCH_WORDS_MAX: usize = 16;
 /// The most folders in one reply.
 const FOLDERS_MAX: usize = 10_000;
+/// Half of what radioctl accepts.
+const REPLY_BYTES_MAX: usize = 32_000_000;
 
 /// The sort key of a track. Its path breaks ties.
 type Key = (String, u64);
@@ -106,14 +110,20 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64
             && track.path_in(folder).is_some()
             && has_words(track, &words, &mut text)
     });
-    let (start, end) = (request.offset as usize, (request.offset as usize).saturating_add(limit).min(found.len()));
+    let start = request.offset as usize;
+    let end = if request.fills_reply { found.len() } else { start.saturating_add(limit).min(found.len()) };
     let page = if request.playlist.is_empty() || !request.sort.is_empty() {
         sorted_page(&found, &request.sort, start, end)?
     } else {
         found.get(start..end).unwrap_or_default().to_vec()
     };
+    let mut bytes = 0;
+    let fits = |track: &TrackInfo| {
+        bytes += track.encoded_len();
+        bytes <= REPLY_BYTES_MAX
+    };
     Ok(ListTracksReply {
-        tracks: page.into_iter().map(|(id, track)| info(id, track)).collect(),
+        tracks: page.into_iter().map(|(id, track)| info(id, track)).take_while(fits).collect(),
         total: u32::try_from(found.len()).unwrap_or(u32::MAX),
         total_bytes: found.iter().map(|(_, track)| track.bytes).sum(),
         total_length_ms: found.iter().map(|(_, track)| track.length_ms()).sum(),

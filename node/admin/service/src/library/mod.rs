@@ -301,7 +301,7 @@ impl Library for AdminService {
         let asker = Requester::of(&request);
         let (Context { raft, clock, .. }, players) = self.for_listing(&asker).await?;
         let (visible, now_ms) = (Visible::of(&raft, &asker, mounts::latest(&raft).await).await?, clock.now_ms());
-        let mut reply = visible.search(move |visible| Ok(playlists::list(visible, now_ms))).await?;
+        let mut reply = visible.search(move |visible| Ok(playlists::list(visible, request.get_ref(), now_ms))).await?;
         for playlist in &mut reply.playlists {
             playlist.mounts.retain(|mount| players.includes(mount));
         }

@@ -14,7 +14,8 @@ use autoradio_machine::{
 };
 use autoradio_proto::{
     admin::{
-        ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
+        ListPlaylistsReply, ListPlaylistsRequest, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply,
+        PutPlaylistRequest,
     },
     failure,
 };
@@ -69,23 +70,34 @@ impl<'a> Describer<'a> {
     fn info(&self, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
         let tracks = selected(self.library, playlist, false, self.now_ms);
         PlaylistInfo {
+            track_count: u32::try_from(tracks.len()).unwrap_or(u32::MAX),
+            length_ms: tracks.iter().map(|(_, track)| track.length_ms()).sum(),
+            ..self.without_totals(name, playlist)
+        }
+    }
+
+    fn without_totals(&self, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
+        PlaylistInfo {
             name: name.to_string(),
             mount: owner_text(playlist.mount.as_ref()),
             tracks: playlist.tracks.iter().map(ToString::to_string).collect(),
             folders: playlist.folders.clone(),
             settings: Some(playlist.read()),
             etag: ETag::of_playlist(playlist).to_string(),
-            track_count: u32::try_from(tracks.len()).unwrap_or(u32::MAX),
-            length_ms: tracks.iter().map(|(_, track)| track.length_ms()).sum(),
+            track_count: 0,
+            length_ms: 0,
             mounts: self.users.get(name).into_iter().flatten().map(ToString::to_string).collect(),
         }
     }
 }
 
-pub(super) fn list(visible: &Visible, now_ms: u64) -> ListPlaylistsReply {
+pub(super) fn list(visible: &Visible, request: &ListPlaylistsRequest, now_ms: u64) -> ListPlaylistsReply {
     let describer = Describer::new(&visible.catalog, now_ms);
     let shown = visible.catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()));
-    ListPlaylistsReply { playlists: shown.map(|(name, playlist)| describer.info(name, playlist)).collect() }
+    let names = BTreeSet::from_iter(request.names.iter().map(String::as_str));
+    let wanted = shown.filter(|(name, _)| names.is_empty() || names.contains(name.as_str()));
+    let describe = if request.omits_totals { Describer::without_totals } else { Describer::info };
+    ListPlaylistsReply { playlists: wanted.map(|(name, playlist)| describe(&describer, name, playlist)).collect() }
 }
 
 /// The `new` tracks, and those of the `earlier` list that keep their places. Each of these follows the nearest track

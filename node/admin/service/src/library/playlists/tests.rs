@@ -141,7 +141,9 @@ fn steps_are_checked_when_either_side_changes() {
 
     let mount = Mount { playlist: vec!["hour".parse().unwrap()], ..Mount::default() };
     station.catalog.mounts.insert("/a".parse().unwrap(), Arc::new(mount));
-    assert!(list(station, 0).playlists.iter().all(|playlist| playlist.mounts == ["/a"]));
+    assert!(
+        list(station, &ListPlaylistsRequest::default(), 0).playlists.iter().all(|playlist| playlist.mounts == ["/a"])
+    );
     let error = delete(station, "spots", &IfMatch::default()).unwrap_err();
     assert!(error.message().contains("the clock break lists spots"), "{error}");
 }
@@ -154,7 +156,12 @@ fn listed_counts_include_inserts_and_count_a_clocks_tracks_once() {
     saved(station, "ordered", json!({"tracks": ["1.mp3", "id.mp3"]}));
     saved(station, "shuffled", json!({"tracks": ["1.mp3", "id.mp3"], "shuffle": true}));
     saved(station, "hour", json!({"clock": ["all", "ids", "ordered"]}));
-    let counts = Vec::from_iter(list(station, 0).playlists.into_iter().map(|it| (it.name, it.track_count as usize)));
+    let counts = Vec::from_iter(
+        list(station, &ListPlaylistsRequest::default(), 0)
+            .playlists
+            .into_iter()
+            .map(|it| (it.name, it.track_count as usize)),
+    );
     let all = station.catalog.library.tracks.len();
     for (name, count) in [("all", all), ("hour", all), ("ids", 1), ("ordered", 2), ("shuffled", 2)] {
         assert!(counts.contains(&(name.into(), count)), "{name}: {counts:?}");

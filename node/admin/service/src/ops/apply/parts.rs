@@ -8,6 +8,7 @@ use autoradio_proto::admin::{
 };
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::{Resource, Settings, omitted, restrictions};
+use autoradio_timetable::OverlapFinder;
 use tonic::Status;
 
 use super::{
@@ -176,9 +177,10 @@ impl Parts<'_> {
 
     fn warn_about_shows(&self, mount: &Mount, earlier: &[Show], clock: &Clock, report: &mut Report) {
         let schedule = Schedule { view: self.view, name: self.name, mount, zone: &clock.zone, now_ms: clock.now_ms };
+        let mut finder = OverlapFinder::new(mount, &clock.zone);
         let saved = mount.shows.iter().map(|show| (show, earlier.iter().find(|it| it.id == show.id)));
         for (show, before) in saved.filter(|(show, before)| *before != Some(show)) {
-            let all = warnings::after_change(&schedule, before, show);
+            let all = warnings::after_one_of_many(&schedule, &mut finder, before, show);
             report.warnings.extend(all.iter().map(|warning| self.subject("show", &show.name).about(warning)));
         }
     }

@@ -194,3 +194,17 @@ fn selection_that_matches_only_a_spot_does_not_loop_it() {
     station.play(250, 10);
     assert_eq!(station.order(), [0, 1, 2]);
 }
+
+#[test]
+fn only_new_tags_of_an_unplanned_track_leave_the_plan_as_it_is() {
+    let mut station = Station::songs(50, 50, 100_000, plain());
+    station.play(10, 10);
+    let is_outdated_by = |id, edit: fn(&mut Track)| {
+        let mut library = station.library.clone();
+        edit(Arc::make_mut(library.tracks.get_mut(&TrackId(id)).unwrap()));
+        station.programme.is_outdated_by(&station.library, &library)
+    };
+    assert!(!is_outdated_by(40, |track| track.tags.title = "New".into()));
+    assert!(is_outdated_by(1, |track| track.tags.title = "New".into()));
+    assert!(is_outdated_by(40, |track| track.paths = vec!["moved.mp3".into()]));
+}
