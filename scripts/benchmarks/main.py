@@ -13,9 +13,11 @@ from collections.abc import Callable, Sequence
 import audience
 import azuracast
 import backup
+import calls
 import delay
 import dns
 import episodes
+import everything
 import external
 import files
 import growth
@@ -31,6 +33,7 @@ import preview
 import recording
 import silence
 import sizing
+import station_plan
 import tables
 import tls
 import unequal
@@ -73,6 +76,8 @@ GOALS = {
     "library": f"a search, a sorted page and a folder each take under {library.REQUEST_MS_MAX} ms, "
     f"and a sync without changes under {library.SYNC_S_MAX} s; a day's preview takes under {preview.PREVIEW_S_MAX} s, "
     f"and adds under {preview.ADDED_GAP_MS_MAX} ms to a listener's longest gap",
+    "everything": "no call fails; in the large station, the node's CPU time is at most "
+    + "; ".join(f"{it.target_ms} ms for {it.description}" for it in calls.KINDS.values() if it.target_ms),
     "silence": f"at most {silence.PERCENT_PER_MOUNT_MAX} % of a core more per mount",
     "azuracast": f"a plan takes under {azuracast.SECONDS_MAX} s and {azuracast.MEMORY_MB_MAX} MB",
     "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
@@ -212,6 +217,18 @@ def make_parser() -> argparse.ArgumentParser:
     summary = "searching, sorting, browsing, synchronizing and previewing a large library; twelve minutes"
     option = benchmark(library.library, summary, playout.TRACK_S, "ffmpeg asc-music etcd-server etcd-client")
     option("--tracks", type=int, default=50_000, help="in the library")
+
+    summary = "the node's CPU time for every command, API route and public page, at two sizes; five minutes"
+    programs = [*NODE, "examples/fill-history"]
+    option = benchmark(everything.everything, summary, 0, "ffmpeg etcd-server etcd-client", programs)
+    shapes = "; ".join(f"{name}: {text}" for name, text in station_plan.SHAPES.items())
+    option("--shape", choices=station_plan.SHAPES, default="spread", help=shapes)
+    stations = list(everything.SCALES)
+    option("--stations", nargs="+", choices=stations, default=stations, help="measured in this order")
+    option("--only", metavar="PATTERN", default="", help="a regular expression for the requests in calls.txt")
+    option("--repeats", type=int, default=3, help="the most attempts per call, of which the lowest counts")
+    option("--all", action="store_true", help="list all calls, instead of the slowest")
+    option("--keep", action="store_true", help="only set up the last station, and keep it running until Ctrl-C")
 
     summary = "planning the import of a large AzuraCast backup; four minutes and 3 GB in TMPDIR"
     option = benchmark(azuracast.azuracast, summary, 0, "zstd time")
