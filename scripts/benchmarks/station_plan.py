@@ -19,8 +19,6 @@ SHAPES = {
 MAIN = "/m0.mp3"
 # A DJ is on air here, and the mount is recorded.
 LIVE = "/live.mp3"
-# The limit of one playlist.
-LISTED_TRACKS_MAX = 10_000
 # Each mount's generated shows share a block of the day. The first block starts after the benchmark has ended.
 FIRST_BLOCK = timedelta(hours=1)
 BLOCK = timedelta(minutes=200)
@@ -108,7 +106,8 @@ class Plan:
             case 3 | 4 | 5:
                 return {"genre": [genre], "year": decade, "shuffle": True}
             case 6 if self.is_dense:
-                return {"track": self.paths[number::5][:LISTED_TRACKS_MAX]}
+                # Their paths would exceed the size limit of a file for `radioctl apply`.
+                return {"track": list(self.tracks)[number::10]}
             case 6 | 7:
                 return {"track": self.paths[number :: len(self.paths) // 100]}
             case 8:
