@@ -239,7 +239,8 @@ impl Consensus {
     }
 
     /// Subscribes to the Raft status, which is published with a delay of a few milliseconds. Every change of the role,
-    /// leader, membership, applied index or `fatal` triggers an update. Other changes may also trigger one.
+    /// leader, membership, applied index or `fatal` triggers an update. During a run of writes, the indexes lag by up to
+    /// 55 ms.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<RaftStatus> {
         self.status.clone()

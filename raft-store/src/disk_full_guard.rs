@@ -15,7 +15,7 @@ use std::{
 
 use autoradio_machine::NodeId;
 use bytes::Bytes;
-use tokio::time::Instant;
+use tokio::time::{Instant, Interval};
 
 use crate::{
     Consensus, ConsensusError, DiskSpace, RaftStatus, Role,
@@ -133,8 +133,11 @@ impl Consensus {
     pub(crate) async fn transfer_leadership_when_full(self) {
         let mut tick = autoradio_runtime::aligned::interval(POLL_INTERVAL);
         let mut tried: Option<Instant> = None;
-        while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
-            self.rest_while_alone().await;
+        let turn = async |tick: &mut Interval| {
+            self.space.until_full().await;
+            tick.tick().await;
+        };
+        while self.closing.run_until_cancelled(turn(&mut tick)).await.is_some() {
             let now = self.with_status(RaftStatus::clone);
             let soon = tried.is_some_and(|at| at.elapsed() < TRANSFER_INTERVAL);
             if now.role != Role::Leader || !self.space().full || soon {

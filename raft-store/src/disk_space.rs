@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_runtime::watched::WatchExt;
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};
@@ -85,7 +85,8 @@ impl SpaceMonitor {
                 if next.full != before.full {
                     log_transition(&dir, next);
                 }
-                sender.send_replace(next);
+                // Only a change of `full` wakes a task.
+                sender.send_if_modified(|old| std::mem::replace(old, next).full != next.full);
             }
             critical_task.finish();
         };
@@ -100,6 +101,13 @@ impl SpaceMonitor {
 
     pub(crate) fn now(&self) -> DiskSpace {
         self.now.value()
+    }
+
+    /// Waits until the disk is full.
+    pub(crate) async fn until_full(&self) {
+        if self.now.clone().until(|space| space.full).await.is_err() {
+            std::future::pending::<()>().await;
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 //! for applied entries. The state machine itself is in the `autoradio-machine` crate.
 
 mod addresses;
+mod append_stream;
 mod applied;
 mod barrier;
 mod blocking;

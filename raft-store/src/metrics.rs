@@ -1,6 +1,6 @@
 //! Access to openraft's metrics without holding the channel's guard, like `autoradio_runtime::watched`.
 
-use openraft::{async_runtime::WatchReceiver, type_config::alias::WatchReceiverOf};
+use openraft::{async_runtime::WatchReceiver, metrics::RaftServerMetrics, type_config::alias::WatchReceiverOf};
 
 use crate::{
     ConsensusError,
@@ -10,6 +10,20 @@ use crate::{
 
 /// A subscription to openraft's metrics.
 pub(crate) struct MetricsWatch(WatchReceiverOf<TypeConfig, Metrics>);
+
+/// A subscription to changes of the role, the vote, the leader and the membership.
+pub(crate) struct RoleWatch(WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>);
+
+impl RoleWatch {
+    pub(crate) fn of(raft: &Raft) -> Self {
+        Self(raft.server_metrics())
+    }
+
+    /// Waits for a change since the previous call, or for the end of openraft's task.
+    pub(crate) async fn changed(&mut self) {
+        let _ended = self.0.changed().await;
+    }
+}
 
 impl MetricsWatch {
     pub(crate) fn of(raft: &Raft) -> Self {

@@ -3,10 +3,15 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::NodeId;
+use futures_util::{
+    Stream,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
 use openraft::{
     OptionalSend, RaftNetworkFactory,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
-    network::{Backoff, RPCOption, v2::RaftNetworkV2},
+    network::{Backoff, RPCOption, stream_append_sequential, v2::RaftNetworkV2},
     raft::{AppendError, AppendResult, SnapshotResponse},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -15,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     RpcKind, Transport, TransportError,
+    append_stream::NeededAppends,
     disk_full_guard::FullPeers,
     disk_waits::DiskWaits,
     handover::TransferFlag,
@@ -196,6 +202,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             }
             AppendResponse::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
         })
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
+    where
+        S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
+    {
+        let needed = stream::unfold(NeededAppends::new(input), |mut it| async { Some((it.next().await?, it)) });
+        stream_append_sequential(self, Box::pin(needed), option)
     }
 
     async fn full_snapshot(

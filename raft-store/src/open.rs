@@ -5,7 +5,10 @@ use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 use autoradio_machine::{NodeId, SnapshotError};
 use autoradio_runtime::watched::WatchExt;
 use openraft::{Config, SnapshotPolicy, StepDownPolicy};
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
 
 use crate::{
     Disk, Files, Identity, Observer, Options, RaftStatus, StoreError,
@@ -17,13 +20,14 @@ use crate::{
     identity,
     journal_over_sled::SledDisk,
     log::LogStore,
-    metrics::MetricsWatch,
+    metrics::{MetricsWatch, RoleWatch},
     network, quarantine,
     quorum::Quorum,
     rollback::{self, Rollback},
     sled_folder::to_store_error,
     snapshot::{SnapshotState, Snapshots, StoredSnapshot},
     state::StateMachine,
+    types::Raft,
     version_too_old::VersionGuard,
     watermark::Watermark,
 };
@@ -209,6 +213,10 @@ pub(crate) struct StatusChannels {
 
 /// The minimum time between status updates. A single entry changes the status several times, and many tasks watch it.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(5);
+/// After this many updates in a row, further ones wait for [`BUSY_PUBLISH_INTERVAL`] unless a role changes. Publishing
+/// every few entries would take a tenth of the CPU time of a run of writes.
+const BUSY_UPDATES: u32 = 8;
+const BUSY_PUBLISH_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the status is recomputed without a leader, because openraft does not report that a leader is back.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 /// How often the status is recomputed in a single-node cluster, where leadership cannot expire.
@@ -221,17 +229,20 @@ const RAFT_TASK_EXITED: &str = "the Raft task exited without reporting an error"
 /// status always has a fatal error. Otherwise a node whose Raft task or critical task died would look like a leader
 /// forever.
 pub(crate) fn publish_status(
-    mut metrics: MetricsWatch,
+    raft: &Raft,
     applied: AppliedIndex,
     quorum: Quorum,
     critical_tasks: CriticalTasks,
 ) -> StatusChannels {
+    let (mut metrics, mut roles) = (MetricsWatch::of(raft), RoleWatch::of(raft));
     let first = RaftStatus::from_metrics(&metrics.latest(), &quorum);
     let (leader_sender, leader) = watch::channel(first.leader);
     let (sender, status) = watch::channel(first);
     tokio::spawn(async move {
         let mut lost = std::pin::pin!(critical_tasks.wait_for_failure());
+        let mut updates_in_a_row = 0u32;
         loop {
+            let waiting_since = Instant::now();
             let period = sender.with_value(|status| match status.leader {
                 _ if status.leads_alone() => ALONE_EVERY,
                 Some(_) => quorum.time_until_leader_loss(status).max(REFRESH_INTERVAL),
@@ -260,8 +271,13 @@ pub(crate) fn publish_status(
             if sender.is_closed() || is_over {
                 return;
             }
+            let is_in_a_row = waiting_since.elapsed() < PUBLISH_INTERVAL;
+            updates_in_a_row = if is_in_a_row { updates_in_a_row.saturating_add(1) } else { 0 };
             if has_changed {
                 tokio::time::sleep(PUBLISH_INTERVAL).await;
+            }
+            if updates_in_a_row >= BUSY_UPDATES && timeout(BUSY_PUBLISH_INTERVAL, roles.changed()).await.is_ok() {
+                updates_in_a_row = 0;
             }
         }
     });

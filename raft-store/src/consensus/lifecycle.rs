@@ -23,7 +23,6 @@ use crate::{
     identity,
     lag::Lag,
     log::LogStore,
-    metrics::MetricsWatch,
     network::Network,
     open::{self, NodeFolder},
     proposals::ProposalBatcher,
@@ -171,7 +170,7 @@ impl Consensus {
             // The whole log was validated earlier, so this is a disk failure and not corruption.
             .map_err(|e| startup_error(&options.dir, &e))?;
         let open::StatusChannels { status, leader } =
-            open::publish_status(MetricsWatch::of(&raft), applied.clone(), quorum.clone(), critical_tasks.clone());
+            open::publish_status(&raft, applied.clone(), quorum.clone(), critical_tasks.clone());
         let (reads, writes) = (Rounds::new(&raft, &quorum), Rounds::new(&raft, &quorum));
         let barrier = ReadBarrier::start(critical_tasks.register("the read index task"), move || reads.clone().read());
         let writing = critical_tasks.register("the proposal batching task");
