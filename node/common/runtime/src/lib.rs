@@ -26,6 +26,7 @@ pub mod pace;
 pub mod port_owner;
 pub mod port_service;
 pub mod problems;
+pub mod quiet_socket;
 pub mod response_guard;
 pub mod socket_owner;
 pub mod socket_unit;

@@ -119,7 +119,7 @@ async fn publish(
     let has_ended = CancellationToken::new();
     let play = async {
         // ffmpeg ends with this process, so the source is never handed over.
-        publication.run(&mut pipe, &mut Body::unbatched(), &CancellationToken::new()).await.finish();
+        publication.run(&mut pipe, |_| None, &mut Body::unbatched(), &CancellationToken::new()).await.finish();
         has_ended.cancel();
     };
     let encode = encode(ingest.claims().context(), mount, &encoding, &input, first, sink);

@@ -93,7 +93,7 @@ impl Show {
         let _counted = self.http.handover.stream();
         let (interrupt, playing) = (self.http.handover.frozen.child_token(), publication.watch_playing());
         let ((to_pump, mut from_browser), mut body) = (duplex(PIPE_BYTES), Body::unbatched());
-        let mut run = pin!(publication.run(&mut from_browser, &mut body, &interrupt));
+        let mut run = pin!(publication.run(&mut from_browser, |_| None, &mut body, &interrupt));
         let (stopped, ended) = tokio::select! {
             biased;
             stopped = &mut run => (stopped, None),

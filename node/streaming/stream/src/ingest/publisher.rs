@@ -17,7 +17,7 @@ use super::{Ingest, rules::Deferral};
 use crate::{
     Context,
     logs::{LiveMount, SourceControl, SourceHandle},
-    origin::{Body, Claims, EndReason, HeldClaim, Login, Pump, SavedPump, release},
+    origin::{Body, Claims, EndReason, HeldClaim, Login, Pump, SavedPump, SocketOf, release},
 };
 
 /// The capacity of a source's queue of title updates. Encoders send at most one title every few seconds.
@@ -142,14 +142,15 @@ impl Publication {
     }
 
     /// Plays the audio from `stream` until the source ends, or until `handover` is cancelled.
-    pub async fn run(
+    pub async fn run<S: AsyncRead + Unpin>(
         self,
-        stream: &mut (impl AsyncRead + Unpin),
+        stream: &mut S,
+        socket_of: SocketOf<S>,
         body: &mut Body,
         handover: &CancellationToken,
     ) -> StoppedSource {
         let Self { claims, mount, from, mut pump, titles } = self;
-        let reason = handover.run_until_cancelled(pump.run(stream, body, titles)).await;
+        let reason = handover.run_until_cancelled(pump.run_on_socket(stream, socket_of, body, titles)).await;
         if reason.is_none() {
             pump.drain_conversion().await;
             pump.flush();

@@ -34,8 +34,6 @@ pub struct MountLogs {
     isolation: Isolation,
     replication: ReplicationState,
     connections: AudioConnections,
-    /// Each running source holds a receiver.
-    sources: watch::Sender<()>,
 }
 
 impl MountLogs {
@@ -82,15 +80,6 @@ impl MountLogs {
     /// The connections on which this node receives audio from other nodes.
     pub fn connections(&self) -> &AudioConnections {
         &self.connections
-    }
-
-    /// Returns a guard that counts one source as running until the guard is dropped.
-    pub(crate) fn count_source(&self) -> impl Send + use<> {
-        self.sources.subscribe()
-    }
-
-    pub(crate) fn running_sources(&self) -> usize {
-        self.sources.receiver_count()
     }
 
     /// A mount's log, if this node has one.

@@ -24,7 +24,7 @@ pub use claim::{Claims, HeldClaim, Urgency, claim, claim_if, release};
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError, ReclaimError};
 pub(crate) use pump::dj_priority;
-pub use pump::{EndReason, FINISH_TRACK_MAX_MS, Login, Pump, SavedPump, TRANSCODER_BURST, source_timeout};
+pub use pump::{EndReason, FINISH_TRACK_MAX_MS, Login, Pump, SavedPump, SocketOf, TRANSCODER_BURST, source_timeout};
 pub use source_slot::{seize, take_slot};
 pub use stored_claim::StoreError;
 pub use sweep::sweep;

@@ -50,6 +50,7 @@ use intake::Intake;
 pub use intake::source_timeout;
 use numbering::Numbering;
 use output::Output;
+pub use read_interval::SocketOf;
 use read_interval::read_interval;
 pub use saved::SavedPump;
 pub use schedule::FINISH_TRACK_MAX_MS;
@@ -240,7 +241,7 @@ impl Pump {
         stream: &mut (impl AsyncRead + Unpin),
     ) -> Result<Option<Instant>, EndReason> {
         // Video could fill the receive buffer between two batched reads.
-        let due = read_interval(self.ctx().logs.running_sources(), self.output.player_buffer().min)
+        let due = read_interval(self.output.player_buffer().min)
             .filter(|_| !body.is_unbatched && !self.output.is_video())
             .map(aligned::next);
         // The gap before a new source is measured once. Any backlog that is read later would become delay.

@@ -166,7 +166,7 @@ async fn run(
     let counted = ctx.handover.stream();
     // An unframed body holds no bytes between reads, so a handover need not save it.
     let mut body = Body::framed(false, None, BytesMut::new());
-    let stopped = publication.run(&mut connection, &mut body, &ctx.handover.frozen).await;
+    let stopped = publication.run(&mut connection, |_| None, &mut body, &ctx.handover.frozen).await;
     let rejection = match (connection.failure().map(ToString::to_string), stopped.reason()) {
         (Some(failure), _) => {
             auth::report_reason(ctx, mount.as_str(), from.ip(), &failure);

@@ -139,7 +139,7 @@ pub(crate) async fn run(
     (publication, mut body): (Publication, Body),
 ) -> Result<(), ConnectionError> {
     let _counted = ctx.handover.stream();
-    let stopped = publication.run(&mut stream, &mut body, &ctx.handover.frozen).await;
+    let stopped = publication.run(&mut stream, Transport::socket, &mut body, &ctx.handover.frozen).await;
     if let Some(EndReason::Unplayable(why)) = stopped.reason() {
         ctx.metrics.sources_refused_total.inc();
         // This error is sent after the 200 response, because encoders send no audio to inspect until they have received

@@ -18,7 +18,7 @@ use autoradio_timetable::{Access, DjTimes};
 use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{EndReason, Pump, Standby, dj_priority, read_interval::read_at};
+use super::{EndReason, Pump, SocketOf, Standby, dj_priority, read_interval::read_at};
 use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
 
 /// A source that begins with less silence goes on air with all its audio. The start of a longer one is dropped.
@@ -30,12 +30,23 @@ impl Pump {
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
         body: &mut Body,
+        titles: mpsc::Receiver<Title>,
+    ) -> EndReason {
+        self.run_on_socket(stream, |_| None, body, titles).await
+    }
+
+    /// Like [`Pump::run`]. The source's writes between two batched reads do not wake the node.
+    pub async fn run_on_socket<S: AsyncRead + Unpin>(
+        &mut self,
+        stream: &mut S,
+        socket_of: SocketOf<S>,
+        body: &mut Body,
         mut titles: mpsc::Receiver<Title>,
     ) -> EndReason {
         let raft = self.ctx().raft.clone();
         let mut catalogs = raft.watch_catalog();
         let stop = self.control.stop.clone();
-        let (_counted, mut read_due) = (self.ctx().logs.count_source(), None);
+        let mut read_due = None;
         self.output.update_buffer(self.claims.context());
         self.check_schedule(&raft.catalog()).await;
         loop {
@@ -47,7 +58,7 @@ impl Pump {
             let (pause, aside) = (self.pause(), self.control.displace.clone());
             let poll = if pause.is_zero() { self.poll_interval() } else { pause.min(CHECK_INTERVAL) };
             tokio::select! {
-                read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
+                read = read_at(read_due, body, stream, socket_of), if pause.is_zero() => match self.process_reads(read, body, stream).await {
                     Ok(due) => read_due = due,
                     Err(ended) => return ended,
                 },
