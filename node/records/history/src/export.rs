@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use autoradio_archive::{Archive, ArchiveError, Archives};
+use autoradio_cluster::raft::CatalogPoll;
 use autoradio_files::Notice;
 use autoradio_history_db::{self as db, By, MAX_STATS_ROWS, Reader, Selection, StatsRow};
 use autoradio_placement::{reports::history::HistoryRole, settings::ArchiveSettings};
-use autoradio_runtime::aligned;
 use flate2::{Compression, write::GzEncoder};
 use jiff::{Timestamp, tz::TimeZone};
 use tokio::time::Instant;
@@ -80,8 +80,10 @@ struct Finished {
 pub(crate) async fn export(database: &Database) {
     let (context, archives, mut failure) = (&database.context, Archives::default(), Notice::default());
     let (mut compared, mut due, mut retry_delay) = (None, Instant::now(), RETRY_DELAY_MIN);
+    let (mut poll, mut has_archive) = (CatalogPoll::new(&context.raft, POLL_INTERVAL), true);
     loop {
-        aligned::sleep(POLL_INTERVAL).await;
+        poll.next(has_archive).await;
+        has_archive = context.raft.settings().writable_archive().is_some();
         let current = Inputs::current(database);
         if current != compared {
             (compared, due, retry_delay) = (current, Instant::now(), RETRY_DELAY_MIN);

@@ -12,10 +12,8 @@ use std::{
 };
 
 use arc_swap::ArcSwapOption;
-use autoradio_runtime::{
-    aligned,
-    problems::{Problem, Scope},
-};
+use autoradio_cluster::raft::CatalogPoll;
+use autoradio_runtime::problems::{Problem, Scope};
 use autoradio_text::Action;
 use maxminddb::{LookupResult, PathElement::Key, Reader, WithinOptions};
 use tokio::{
@@ -93,8 +91,10 @@ pub(crate) async fn start(access: &Access) {
     loader.poll(access).await;
     access.0.ctx.supervisor.supervise("country database loader", (access.clone(), loader), |(access, loader), stop| {
         Box::pin(async move {
-            while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+            let (mut poll, mut has_work) = (CatalogPoll::new(&access.0.ctx.raft, POLL_INTERVAL), true);
+            while stop.run_until_cancelled(poll.next(has_work)).await.is_some() {
                 stop.run_until_cancelled(loader.poll(access)).await;
+                has_work = !loader.path.is_empty();
             }
         })
     });

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use autoradio_cluster::raft::RaftHandle;
+use autoradio_cluster::raft::{CatalogPoll, RaftHandle};
 use autoradio_machine::{Bans, Catalog, Command, ListWrite};
-use autoradio_runtime::aligned;
 use futures_util::future::BoxFuture;
 
 use super::links;
@@ -19,11 +18,9 @@ pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         // The catalog is searched only after a change, because it may hold 100,000 bans.
         let (mut seen, mut has_rules, mut first_end_ms) = (Catalog::default(), false, None);
+        let (mut poll, mut has_work) = (CatalogPoll::new(&raft, POLL_INTERVAL), true);
         loop {
-            aligned::sleep(POLL_INTERVAL).await;
-            if !raft.is_leader() {
-                continue;
-            }
+            poll.next(has_work).await;
             let catalog = raft.catalog();
             if !catalog.mounts.ptr_eq(&seen.mounts) {
                 has_rules = catalog.mounts.values().any(|mount| mount.has_listener_rules());
@@ -31,10 +28,13 @@ pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
             if !catalog.bans.ptr_eq(&seen.bans) {
                 first_end_ms = first_end(&catalog.bans);
             }
-            if has_rules
-                && catalog.link_key.is_none()
-                && let Err(status) = links::ensure_secret(&raft).await
-            {
+            seen = catalog.clone();
+            let lacks_secret = has_rules && catalog.link_key.is_none();
+            has_work = lacks_secret || first_end_ms.is_some();
+            if !raft.is_leader() {
+                continue;
+            }
+            if lacks_secret && let Err(status) = links::ensure_secret(&raft).await {
                 tracing::info!(error = status.message(), "cannot create the link secret; will retry");
             }
             let now_ms = raft.clock().now_ms();
@@ -43,7 +43,6 @@ pub fn maintain_listener_access(raft: RaftHandle) -> BoxFuture<'static, ()> {
             {
                 tracing::info!(%error, "cannot remove the expired bans; will retry");
             }
-            seen = catalog;
         }
     })
 }

@@ -3,6 +3,7 @@
 
 mod authenticate;
 mod authorised;
+mod catalog_poll;
 mod claim_table;
 mod compactor;
 mod error;
@@ -24,6 +25,7 @@ mod transport;
 mod value_check;
 
 pub use authorised::TokenGuard;
+pub use catalog_poll::CatalogPoll;
 pub use claim_table::{ClaimTable, follow_claim_reports};
 pub use compactor::auto_compact;
 pub use error::RaftError;

@@ -67,6 +67,12 @@ impl LeaseTracker {
         self.deadline(now_ms, lease).map(|deadline| deadline.at_ms - now_ms)
     }
 
+    /// The time until the first lease expires unless it is renewed.
+    #[must_use]
+    pub fn until_first_expiry_ms(&self, now_ms: u64) -> Option<u64> {
+        self.deadlines.values().map(|deadline| deadline.at_ms.saturating_sub(now_ms)).min()
+    }
+
     /// The expired leases, in id order. The caller proposes their revocation.
     #[must_use]
     pub fn expired(&self, now_ms: u64) -> Vec<LeaseId> {

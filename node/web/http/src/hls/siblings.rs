@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use autoradio_cluster::raft::CatalogPoll;
 use autoradio_machine::{Catalog, Command, Compare, DeleteRequest, MountName, Op, PutRequest, TxnRequest};
 use autoradio_placement::mounts::aac_sibling::{self, SiblingChange, sibling_changes};
-use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
 
 use crate::context::Context;
@@ -20,15 +20,19 @@ pub(crate) fn segment_source(ctx: &Context, catalog: &Catalog, mount: &MountName
 /// Updates the AAC sibling mounts (see `--hls-aac`) whenever the mounts have changed. Never returns.
 pub(crate) async fn run(ctx: &Context) {
     let mut settled = Mounts::new();
+    let mut poll = CatalogPoll::new(&ctx.raft, POLL_INTERVAL);
     loop {
-        aligned::sleep(POLL_INTERVAL).await;
+        poll.next(!ctx.raft.catalog().mounts.ptr_eq(&settled)).await;
         let catalog = ctx.raft.catalog();
-        if !ctx.raft.is_leader() || catalog.mounts.ptr_eq(&settled) {
+        if catalog.mounts.ptr_eq(&settled) {
             continue;
         }
         let changes = sibling_changes(&catalog);
         if changes.is_empty() {
             settled = catalog.mounts.clone();
+        }
+        if !ctx.raft.is_leader() {
+            continue;
         }
         for change in changes {
             if let Err(error) = ctx.raft.propose(command(&catalog, change)).await {

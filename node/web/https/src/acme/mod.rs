@@ -15,7 +15,7 @@ mod subject;
 
 use std::time::Duration;
 
-use autoradio_runtime::aligned;
+use autoradio_cluster::raft::CatalogPoll;
 use tokio::time::sleep;
 
 pub(crate) use self::subject::certified_address;
@@ -32,8 +32,9 @@ pub(crate) async fn keep_renewed(ctx: &Context) {
     loop {
         let now = AcmeConfig::active(ctx);
         let changed = async {
+            let mut poll = CatalogPoll::new(&ctx.raft, POLL_INTERVAL);
             while AcmeConfig::active(ctx) == now {
-                aligned::sleep(POLL_INTERVAL).await;
+                poll.next(now.is_some() || !ctx.raft.settings().acme_email.is_empty()).await;
             }
         };
         match &now {
