@@ -6,6 +6,7 @@
 mod command;
 mod download;
 mod episode;
+mod folder_search;
 mod folders;
 mod insert;
 mod levels;
@@ -27,6 +28,7 @@ pub use self::{
     command::LibraryWrite,
     download::{Download, DownloadState},
     episode::{BroadcastKey, Chapter, Clip, Episode, EpisodeFormat, EpisodeSource, PublicEpisode, Trim},
+    folder_search::FolderSearches,
     insert::{InsertRule, TimeOfDay},
     levels::{Cues, Levels, Silence},
     members::{Members, NamedPlaylist},
@@ -70,6 +72,8 @@ pub struct Library {
     /// The audio that belongs to no track, and when it may be deleted, in milliseconds since 1970. Audio that is not
     /// listed here is never deleted, so restoring an older configuration loses none.
     pub discarded: SharedMap<AudioId, u64>,
+    /// What searches for the tracks of playlists have found.
+    pub searches: FolderSearches,
 }
 
 /// A key of the library.

@@ -24,8 +24,8 @@ use crate::{
     job::{Job, Output},
     peers::Report,
     rules::{
-        Agenda, Inputs, Mix, OutputFormat, Programme, Situation, Succession, can_fill, depends_on_time, due_on_return,
-        plan,
+        Agenda, Inputs, LibraryChange, Mix, OutputFormat, Programme, Situation, Succession, can_fill, depends_on_time,
+        due_on_return, plan,
     },
     trouble::{EncoderTrouble, Playable, TrackTrouble},
 };
@@ -68,9 +68,7 @@ impl Basis {
     /// Whether `planned`, which was made for these inputs, also holds for `other`.
     fn holds_for(&self, other: &Self, name: &MountName, planned: &Programme) -> bool {
         let (old, new) = (&self.library, &other.library);
-        !planned.is_outdated_by(old, new)
-            && old.playlists.ptr_eq(&new.playlists)
-            && old.queues.get(name) == new.queues.get(name)
+        !LibraryChange { old, new, name, mount: &self.mount, agenda: &self.agenda }.outdates(planned)
             && (&self.mount, &self.playable, &self.agenda) == (&other.mount, &other.playable, &other.agenda)
             && (&self.zone, &self.state) == (&other.zone, &other.state)
     }
@@ -195,7 +193,9 @@ impl<'a> Preparer<'a> {
             agenda,
             zone,
         };
-        if !self.draft.as_ref().is_some_and(|draft| draft.basis.holds_for(&basis, self.name, &draft.programme)) {
+        if let Some(draft) = self.draft.as_mut().filter(|it| it.basis.holds_for(&basis, self.name, &it.programme)) {
+            draft.basis = basis;
+        } else {
             let (basis, new, mixes) = self.plan(basis, old.clone(), situation).await?;
             self.note_plan(&basis, &old, &new, situation);
             self.job.take_if(|job| new.segments.iter().all(|segment| segment.id != job.segment.id));

@@ -42,7 +42,7 @@ impl<'a> Members<'a> {
                 found.extend(&playlist.tracks);
                 // The whole library is what a playlist has by default. It does not make every song an insert.
                 if playlist.selection != Selection::default() || !has_whole_library(playlist) {
-                    found.extend(self.in_folders(playlist, self.now_ms).map(|(_, id, _)| id));
+                    found.extend(self.library.in_folders(playlist, self.now_ms).map(|(id, _)| id));
                 }
             }
             found
@@ -64,35 +64,24 @@ impl<'a> Members<'a> {
         playlist.is_insert() || (is_named && members.iter().all(|(id, _)| self.is_insert(*id)))
     }
 
-    /// The selected tracks, each with the index of its folder and its path there.
-    fn in_folders(
-        &self,
-        playlist: &Playlist,
-        time_ms: u64,
-    ) -> impl Iterator<Item = ((usize, &'a str), TrackId, &'a Track)> {
-        let (folders, mut is_selected) = (Folders::new(&playlist.folders), playlist.selection.matcher(time_ms));
-        let tracks = self.library.tracks.iter().take_while(|_| !playlist.folders.is_empty());
-        tracks.filter_map(move |(id, track)| {
-            let is_wanted = track.is_usable_by(playlist.mount.as_ref()) && is_selected(track);
-            let place = if is_wanted { folders.place(track) } else { None };
-            place.map(|place| (place, *id, &**track))
-        })
-    }
-
     /// A playlist's tracks at a time: the chosen ones, and then the others of its folders. Unless the playlist is shuffled,
     /// each folder's tracks are ordered by path. A clock has none of its own.
     #[must_use]
     pub fn of(&self, playlist: &Playlist, time_ms: u64) -> Vec<(TrackId, &'a Track)> {
         let track = |id: &TrackId| Some((*id, self.library.track_for(*id, playlist.mount.as_ref())?));
         let chosen = BTreeSet::from_iter(&playlist.tracks);
-        let mut found: Vec<_> = self.in_folders(playlist, time_ms).filter(|(_, id, _)| !chosen.contains(id)).collect();
-        if !playlist.shuffle {
-            found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
-        }
+        let found = self.library.in_folders(playlist, time_ms).filter(|(id, _)| !chosen.contains(id));
         let mut members: Vec<_> = playlist.tracks.iter().filter_map(track).collect();
         // Each of these was put in its place, so they are not drawn.
         let placed = if playlist.shuffle { 0 } else { members.len() };
-        members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
+        if playlist.shuffle {
+            members.extend(found);
+        } else {
+            let folders = Folders::new(&playlist.folders);
+            let mut found = Vec::from_iter(found.filter_map(|(id, track)| Some((folders.place(track)?, id, track))));
+            found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
+            members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
+        }
         if !self.is_meant_for_inserts(playlist, &members) {
             let drawn = members.split_off(placed);
             // A fetched track is a bulletin or a show, which the whole library does not include.
@@ -136,7 +125,7 @@ impl Library {
     pub fn has_members(&self, playlist: &Playlist, time_ms: u64) -> bool {
         let mount = playlist.mount.as_ref();
         playlist.tracks.iter().any(|id| self.track_for(*id, mount).is_some())
-            || Members::among(self, std::iter::empty(), time_ms).in_folders(playlist, time_ms).next().is_some()
+            || self.in_folders(playlist, time_ms).next().is_some()
             || self.steps(playlist).any(|(_, step)| self.has_members(step, time_ms))
     }
 

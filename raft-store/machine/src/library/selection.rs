@@ -16,7 +16,7 @@ use super::{Track, TrackTags};
 use crate::mount::is_default;
 
 /// A track is selected if it meets every rule that is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Selection {
     /// It has one of these genres. Case and accents are ignored.
@@ -55,20 +55,23 @@ impl Selection {
         if self.depends_on_time() { hour_ms..hour_ms.saturating_add(HOUR_MS) } else { 0..u64::MAX }
     }
 
+    pub(super) fn has_age(&self, track: &Track, time_ms: u64) -> bool {
+        let age_s = || self.unchanged_during(time_ms).start.saturating_sub(track.added_ms) / 1_000;
+        self.newer_than_s.is_none_or(|limit_s| age_s() < limit_s.into())
+            && self.older_than_s.is_none_or(|limit_s| age_s() >= limit_s.into())
+    }
+
     /// Returns a test for tracks, which remembers its result for each genre and artist.
     pub fn matcher<'a>(&self, time_ms: u64) -> impl FnMut(&'a Track) -> bool {
         let genres: Vec<_> = self.genres.iter().map(|genre| genre_key(genre)).collect();
         let artists: Vec<_> = self.artists.iter().map(|artist| unicode::fold(&credits::fold(artist))).collect();
         let (mut by_genre, mut by_artist) = (BTreeMap::<&str, bool>::new(), BTreeMap::<&str, bool>::new());
-        let hour_ms = self.unchanged_during(time_ms).start;
         move |track| {
             let TrackTags { genre, artist, title, year, .. } = &track.tags;
-            let age_s = hour_ms.saturating_sub(track.added_ms) / 1_000;
             let has_genre = || genre.split([',', ';', '/']).chain([&**genre]).any(|it| genres.contains(&genre_key(it)));
             let has_artist = |names: Vec<String>| names.iter().any(|name| artists.contains(&unicode::fold(name)));
             self.years.is_none_or(|years| year.is_some_and(|year| (years.first..=years.last).contains(&year)))
-                && self.newer_than_s.is_none_or(|limit_s| age_s < limit_s.into())
-                && self.older_than_s.is_none_or(|limit_s| age_s >= limit_s.into())
+                && self.has_age(track, time_ms)
                 && (genres.is_empty() || *by_genre.entry(genre).or_insert_with(has_genre))
                 && (artists.is_empty()
                     || *by_artist.entry(artist).or_insert_with(|| has_artist(credits(artist)))
@@ -104,7 +107,7 @@ fn genre_key(genre: &str) -> String {
 }
 
 /// A range of years. Its text is `1994`, `1980-1989`, `1980s`, `-1979` or `2020-`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Years {
     first: u32,

@@ -99,6 +99,7 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64
     let owner = request.mount.as_deref().map(parse_owner).transpose()?;
     let chosen = request.tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
     let mut found = match request.playlist.as_str() {
+        "" if !chosen.is_empty() => chosen.iter().map(|(id, track)| (*id, *track)).collect(),
         "" => library.tracks.iter().map(|(id, track)| (*id, &**track)).collect(),
         name => playlists::selected(library, playlists::find(visible, name)?.1, true, now_ms),
     };

@@ -1,6 +1,10 @@
 //! Finds the track that an id or a path names. This module does no IO.
 
-use std::{cell::OnceCell, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    cell::{Cell, OnceCell},
+    collections::BTreeMap,
+};
 
 use autoradio_icy::{charset, playlist::Location};
 use autoradio_machine::library::{Library, Track, TrackId};
@@ -13,6 +17,9 @@ use tonic::{Code, Status};
 const COMMON_WORDS: &str = "album artist artists audio best bonus cd disc disk greatest hits interlude intro live music \
     of outro part piste pista side singles the titel title traccia track unknown untitled various vol volume";
 
+/// Building the index of file names costs as much as this many searches without it.
+const LOOKUPS_WITHOUT_INDEX: usize = 8;
+
 /// The tracks with each folded file name, and their paths.
 type ByName<'a> = BTreeMap<String, Vec<(TrackId, &'a str)>>;
 
@@ -21,6 +28,7 @@ pub(super) struct References<'a, F> {
     library: &'a Library,
     is_candidate: F,
     by_name: OnceCell<ByName<'a>>,
+    lookups: Cell<usize>,
 }
 
 /// Removes the differences of case and of Unicode form.
@@ -90,15 +98,20 @@ fn is_same_song(entry: &[String], path: &[String], common: usize, track: &Track)
 
 impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
     pub(super) fn new(library: &'a Library, is_candidate: F) -> Self {
-        Self { library, is_candidate, by_name: OnceCell::new() }
+        Self { library, is_candidate, by_name: OnceCell::new(), lookups: Cell::new(0) }
+    }
+
+    /// Each path of each candidate, with its file name.
+    fn paths(&self) -> impl Iterator<Item = (&'a str, TrackId, &'a str)> {
+        let tracks = self.library.tracks.iter().filter(|(_, track)| (self.is_candidate)(track));
+        let paths = tracks.flat_map(|(id, track)| track.paths.iter().map(move |path| (*id, path.as_str())));
+        paths.map(|(id, path)| (parts(path).next().unwrap_or_default(), id, path))
     }
 
     fn index(&self) -> ByName<'a> {
         let mut by_name = ByName::new();
-        for (id, track) in self.library.tracks.iter().filter(|(_, track)| (self.is_candidate)(track)) {
-            for path in &track.paths {
-                by_name.entry(folded(parts(path).next().unwrap_or_default())).or_default().push((*id, path));
-            }
+        for (name, id, path) in self.paths() {
+            by_name.entry(folded(name)).or_default().push((id, path));
         }
         by_name
     }
@@ -108,9 +121,14 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
     }
 
     /// The tracks that have the same file name as `reference`.
-    fn namesakes(&self, reference: &str) -> &[(TrackId, &'a str)] {
+    fn namesakes(&self, reference: &str) -> Cow<'_, [(TrackId, &'a str)]> {
         let name = folded(parts(reference).next().unwrap_or_default());
-        self.by_name.get_or_init(|| self.index()).get(&name).map_or(&[], Vec::as_slice)
+        if self.lookups.replace(self.lookups.get() + 1) >= LOOKUPS_WITHOUT_INDEX {
+            return self.by_name.get_or_init(|| self.index()).get(&name).map_or(&[][..], Vec::as_slice).into();
+        }
+        let is_same =
+            |other: &str| if other.is_ascii() { other.eq_ignore_ascii_case(&name) } else { folded(other) == name };
+        self.paths().filter(|(other, ..)| is_same(other)).map(|(_, id, path)| (id, path)).collect()
     }
 
     /// Finds a track by its id, its path, or the end of its path.
@@ -129,7 +147,7 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
             }
         }
         let entry = redact::urls_in(entry);
-        Err(failure::not_found(match readings.iter().find_map(|reading| self.namesakes(reading).first()) {
+        Err(failure::not_found(match readings.iter().find_map(|reading| self.namesakes(reading).first().copied()) {
             Some((_, path)) => {
                 advise!(Action::ListTracks, "no track {entry:?} is available, and {path:?} may be another song")
             }

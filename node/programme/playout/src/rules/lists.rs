@@ -16,7 +16,7 @@ use autoradio_timetable::{airings, day_ms, due_periods, local_time};
 use jiff::tz::TimeZone;
 
 use super::{
-    Inputs,
+    Agenda, Inputs,
     repeats::memory_ms,
     shuffle::{Shuffle, length_ms},
 };
@@ -48,6 +48,19 @@ fn own_playlists<'a>(library: &'a Library, name: &MountName, mount: &'a Mount) -
     mount.playlist.iter().filter_map(move |it| {
         Some(Share { list: (&it.name, library.playlist_for(&it.name, name)?), weight: it.weight })
     })
+}
+
+/// The playlists of a mount and of its coming shows, and their steps.
+pub(super) fn used_playlists<'a>(
+    library: &'a Library,
+    name: &MountName,
+    mount: &'a Mount,
+    agenda: &'a Agenda,
+) -> BTreeMap<&'a PlaylistName, &'a Playlist> {
+    let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
+    let of_shows = of_shows.into_iter().filter_map(|list| Some((list, library.playlist_for(list, name)?)));
+    let listed = own_playlists(library, name, mount).map(|share| share.list).chain(of_shows);
+    listed.flat_map(|list| library.with_steps(list)).flat_map(|step| library.with_steps(step)).collect()
 }
 
 /// Whether the mount's first song can depend on the time at which it starts.
@@ -155,11 +168,7 @@ impl<'a> Lists<'a> {
     pub(super) fn new(inputs: &'a Inputs<'a>, now_ms: u64, during: &Range<u64>) -> Self {
         let Inputs { library, name, mount, agenda, zone, .. } = *inputs;
         let own: Vec<_> = own_playlists(library, name, mount).collect();
-        let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
-        let of_shows = of_shows.into_iter().filter_map(|list| Some((list, library.playlist_for(list, name)?)));
-        let listed = own.iter().map(|share| share.list).chain(of_shows);
-        let used: BTreeMap<_, _> =
-            listed.flat_map(|list| library.with_steps(list)).flat_map(|step| library.with_steps(step)).collect();
+        let used = used_playlists(library, name, mount, agenda);
         let requestable = library.request_playlists(name, mount);
         let for_requests = requestable.iter().map(|(_, playlist)| memory_ms(playlist, true));
         let memory_ms = used.values().map(|it| memory_ms(it, it.shuffle)).chain(for_requests).max().unwrap_or(0);

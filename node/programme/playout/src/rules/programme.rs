@@ -7,11 +7,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use autoradio_machine::{
     MountName,
-    library::{AudioId, Library, PlaylistName, Track, TrackId},
+    library::{AudioId, PlaylistName, TrackId},
 };
 use autoradio_placement::seeded_hash::hash;
 use autoradio_text::Title;
-use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -251,18 +250,6 @@ impl Programme {
     pub(crate) fn due_at(&self, frame: u64) -> Option<&Entry> {
         let size = self.format.frame_samples();
         self.entries.iter().rfind(|it| (it.start - it.placement.pause) / size <= frame && frame * size < it.end())
-    }
-
-    /// Whether a change of the tracks needs a new plan at once. A plan searches the whole library, so new tags of a track
-    /// that is not planned wait for the next one. That does not hold while nothing is planned, as they may give it a song.
-    pub(crate) fn is_outdated_by(&self, old: &Library, new: &Library) -> bool {
-        old.tracks.diff(&new.tracks).any(|change| match change {
-            DiffItem::Update { old: (id, old), new: (_, new) } => {
-                let retagged = Track { tags: new.tags.clone(), edited: new.edited.clone(), ..Track::clone(old) };
-                retagged != **new || self.entries.is_empty() || self.entries.iter().any(|entry| entry.track == *id)
-            }
-            DiffItem::Add(..) | DiffItem::Remove(..) => true,
-        })
     }
 
     /// The frame with which playout returns at `time_ms`, if it would otherwise return with `frame`.

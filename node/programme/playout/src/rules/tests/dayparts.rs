@@ -196,15 +196,27 @@ fn selection_that_matches_only_a_spot_does_not_loop_it() {
 }
 
 #[test]
-fn only_new_tags_of_an_unplanned_track_leave_the_plan_as_it_is() {
+fn only_a_change_that_concerns_the_mount_outdates_its_plan() {
     let mut station = Station::songs(50, 50, 100_000, plain());
     station.play(10, 10);
-    let is_outdated_by = |id, edit: fn(&mut Track)| {
-        let mut library = station.library.clone();
-        edit(Arc::make_mut(library.tracks.get_mut(&TrackId(id)).unwrap()));
-        station.programme.is_outdated_by(&station.library, &library)
+    let is_outdated_by = |edit: &dyn Fn(&mut Library)| {
+        let (old, mut new) = (&station.library, station.library.clone());
+        edit(&mut new);
+        let (name, mount, agenda) = (&station.name, &station.mount, &station.agenda);
+        crate::rules::LibraryChange { old, new: &new, name, mount, agenda }.outdates(&station.programme)
     };
-    assert!(!is_outdated_by(40, |track| track.tags.title = "New".into()));
-    assert!(is_outdated_by(1, |track| track.tags.title = "New".into()));
-    assert!(is_outdated_by(40, |track| track.paths = vec!["moved.mp3".into()]));
+    let by_edit = |id, edit: fn(&mut Track)| {
+        is_outdated_by(&|library| edit(Arc::make_mut(library.tracks.get_mut(&TrackId(id)).unwrap())))
+    };
+    assert!(!by_edit(40, |track| track.tags.title = "New".into()));
+    assert!(by_edit(1, |track| track.tags.title = "New".into()));
+    assert!(by_edit(40, |track| track.paths = vec!["moved.mp3".into()]));
+    let foreign = Track { mount: Some("/other".parse().unwrap()), paths: vec!["x.mp3".into()], ..Track::default() };
+    assert!(!is_outdated_by(&|library| _ = library.tracks.insert(TrackId(99), Arc::new(foreign.clone()))));
+    let by_playlist = |playlist: Playlist| {
+        is_outdated_by(&|library| _ = library.playlists.insert("unused".parse().unwrap(), playlist.clone().into()))
+    };
+    assert!(!by_playlist(Playlist::default()));
+    assert!(by_playlist(Playlist { insert: Some(InsertRule::EverySongs(2)), ..Playlist::default() }));
+    assert!(is_outdated_by(&|library| library.playlists.clear()));
 }
