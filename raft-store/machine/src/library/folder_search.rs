@@ -6,14 +6,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use super::{Library, Playlist, Selection, Track, TrackId, folders::Folders};
 use crate::{MountName, SharedMap};
 
-/// With more changed tracks, all results are forgotten instead of updated.
-const CHANGES_MAX: usize = 1_000;
 /// The results take at most 32 MB, and each change of a track is compared with at most this many searches.
 const IDS_MAX: usize = 4_000_000;
 const SEARCHES_MAX: usize = 2 * super::PLAYLISTS_MAX;
@@ -36,20 +34,27 @@ impl Search {
         let (folders, mut is_selected) = (Folders::new(&self.folders), self.selection.matcher(0));
         move |track| track.is_usable_by(self.mount.as_ref()) && is_selected(track) && folders.place(track).is_some()
     }
+
+    fn scan<'a>(&self, library: &'a Library) -> impl Iterator<Item = (TrackId, &'a Track)> {
+        let mut is_found = self.matcher();
+        library.tracks.iter().map(|(id, track)| (*id, &**track)).filter(move |(_, track)| is_found(track))
+    }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Results {
     tracks: SharedMap<TrackId, Arc<Track>>,
     /// Sorted.
-    ids: BTreeMap<Search, Arc<[TrackId]>>,
+    ids: BTreeMap<Arc<Search>, Arc<[TrackId]>>,
 }
 
 impl Results {
-    fn update(&mut self, library: &Library) {
-        let changed = library.changed_tracks(&self.tracks).take(if self.ids.is_empty() { 0 } else { CHANGES_MAX + 1 });
+    fn updated(mut self, library: &Library) -> Self {
+        // With more changes, new searches cost less.
+        let changes_max = if self.ids.is_empty() { 0 } else { library.tracks.len() / 2 };
+        let changed = library.changed_tracks(&self.tracks).take(changes_max + 1);
         let changed = Vec::from_iter(changed.map(|id| (id, library.tracks.get(&id))));
-        if changed.len() > CHANGES_MAX {
+        if changed.len() > changes_max {
             self.ids.clear();
         }
         for (search, ids) in self.ids.iter_mut().filter(|_| !changed.is_empty()) {
@@ -68,20 +73,27 @@ impl Results {
                 *ids = added.into();
             }
         }
-        self.tracks = library.tracks.clone();
+        Self { tracks: library.tracks.clone(), ..self }
     }
 
     fn insert(&mut self, search: Search, ids: Arc<[TrackId]>) {
         if self.ids.len() >= SEARCHES_MAX || self.ids.values().map(|it| it.len()).sum::<usize>() + ids.len() > IDS_MAX {
             self.ids.clear();
         }
-        self.ids.insert(search, ids);
+        self.ids.insert(search.into(), ids);
     }
 }
 
 /// The remembered results. They are no part of a library's value, so all are equal.
 #[derive(Clone, Default)]
-pub struct FolderSearches(Arc<Mutex<Results>>);
+pub struct FolderSearches(Arc<Mutex<Arc<Results>>>);
+
+impl FolderSearches {
+    /// No search or update runs under this lock, so that none delays another.
+    fn lock(&self) -> MutexGuard<'_, Arc<Results>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 impl PartialEq for FolderSearches {
     fn eq(&self, _: &Self) -> bool {
@@ -98,14 +110,13 @@ impl fmt::Debug for FolderSearches {
 }
 
 impl Library {
-    fn with_results<T>(&self, work: impl FnOnce(&mut Results) -> T) -> T {
-        let mut guard = self.searches.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A panic leaves no half-updated results behind.
-        let mut results = std::mem::take(&mut *guard);
-        results.update(self);
-        let output = work(&mut results);
-        *guard = results;
-        output
+    fn results(&self) -> Arc<Results> {
+        let mut results = self.searches.lock().clone();
+        if !results.tracks.ptr_eq(&self.tracks) {
+            results = Arc::new(Results::clone(&results).updated(self));
+            *self.searches.lock() = results.clone();
+        }
+        results
     }
 
     fn ids_in_folders(&self, playlist: &Playlist) -> Arc<[TrackId]> {
@@ -113,14 +124,21 @@ impl Library {
             return Arc::default();
         }
         let search = Search::of(playlist);
-        if let Some(ids) = self.with_results(|results| results.ids.get(&search).cloned()) {
-            return ids;
+        if let Some(ids) = self.results().ids.get(&search) {
+            return ids.clone();
         }
-        // Other searches do not wait for this one.
-        let mut is_found = search.matcher();
-        let ids = Arc::from_iter(self.tracks.iter().filter(move |(_, track)| is_found(track)).map(|(id, _)| *id));
-        self.with_results(|results| results.insert(search, ids.clone()));
+        let ids = Arc::from_iter(search.scan(self).map(|(id, _)| id));
+        let mut results = self.searches.lock();
+        if results.tracks.ptr_eq(&self.tracks) {
+            Arc::make_mut(&mut results).insert(search, ids.clone());
+        }
         ids
+    }
+
+    /// Whether [`Self::in_folders`] has a track. It stops at the first one, and so needs no results.
+    pub(super) fn has_any_in_folders(&self, playlist: &Playlist, time_ms: u64) -> bool {
+        !playlist.folders.is_empty()
+            && Search::of(playlist).scan(self).any(|(_, track)| playlist.selection.has_age(track, time_ms))
     }
 
     /// The tracks of a playlist's folders that it selects at a time, by id.

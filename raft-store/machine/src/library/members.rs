@@ -125,7 +125,7 @@ impl Library {
     pub fn has_members(&self, playlist: &Playlist, time_ms: u64) -> bool {
         let mount = playlist.mount.as_ref();
         playlist.tracks.iter().any(|id| self.track_for(*id, mount).is_some())
-            || self.in_folders(playlist, time_ms).next().is_some()
+            || self.has_any_in_folders(playlist, time_ms)
             || self.steps(playlist).any(|(_, step)| self.has_members(step, time_ms))
     }
 

@@ -255,7 +255,7 @@ fn check_places(catalog: &Catalog, changes: &Changes<'_>) -> Result<(), Status> 
             }
         }
     }
-    for (id, track) in catalog.library.tracks.iter() {
+    for (id, track) in catalog.library.tracks.iter().take_while(|_| !wanted.is_empty()) {
         let track = changes.get(id).map_or(&**track, |(_, new)| new);
         let is_wanted =
             |path: &&String| wanted.get(&(track.mount.as_ref(), unicode::composed(path))).is_some_and(|it| it != id);

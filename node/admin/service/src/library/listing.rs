@@ -43,9 +43,7 @@ const ORDERS: [(&str, KeyOf); 8] = [
 /// Whether the tags and the paths contain all the words, which are folded. `text` is a buffer.
 fn has_words(track: &Track, words: &[String], text: &mut String) -> bool {
     text.clear();
-    for part in
-        track.tags.texts().into_iter().chain(track.paths.iter().map(String::as_str)).filter(|_| !words.is_empty())
-    {
+    for part in track.tags.texts().into_iter().chain(track.paths.iter().map(String::as_str)) {
         // Folding is slow, and most of a name with an accent needs none.
         let mut rest = part;
         while !rest.is_ascii() {
@@ -58,7 +56,7 @@ fn has_words(track: &Track, words: &[String], text: &mut String) -> bool {
         text.push(' ');
     }
     text.make_ascii_lowercase();
-    let year = track.tags.year.filter(|_| !words.is_empty());
+    let year = track.tags.year;
     words.iter().all(|word| text.contains(word) || (year.is_some() && word.parse().ok() == year))
 }
 
@@ -77,15 +75,16 @@ fn sorted_page<'a>(
     if start >= end {
         return Ok(Vec::new());
     }
-    let mut keyed = Vec::from_iter(found.iter().map(|(id, track)| (key(track), *id, *track)));
-    let order = |a: &(Key, TrackId, &Track), b: &(Key, TrackId, &Track)| -> Ordering {
-        let order = a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.2.path(), b.2.path())).then(a.1.cmp(&b.1));
+    // The path is fetched once, because following a track's pointers in each comparison would take most of the time.
+    let mut keyed = Vec::from_iter(found.iter().map(|(id, track)| (key(track), track.path(), *id, *track)));
+    let order = |a: &(Key, &str, TrackId, &Track), b: &(Key, &str, TrackId, &Track)| -> Ordering {
+        let order = a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)).then(a.2.cmp(&b.2));
         if sort.starts_with('-') { order.reverse() } else { order }
     };
     keyed.select_nth_unstable_by(end - 1, order);
     keyed[..end].select_nth_unstable_by(start, order);
     keyed[start..end].sort_unstable_by(order);
-    Ok(keyed[start..end].iter().map(|(_, id, track)| (*id, *track)).collect())
+    Ok(keyed[start..end].iter().map(|(_, _, id, track)| (*id, *track)).collect())
 }
 
 pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64) -> Result<ListTracksReply, Status> {
@@ -104,12 +103,18 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64
         name => playlists::selected(library, playlists::find(visible, name)?.1, true, now_ms),
     };
     let (folder, mut text) = (request.folder.trim_matches('/'), String::new());
+    let (mut total_bytes, mut total_length_ms) = (0, 0);
     found.retain(|(id, track)| {
-        visible.shows(track.mount.as_ref())
+        let is_found = visible.shows(track.mount.as_ref())
             && owner.as_ref().is_none_or(|owner| *owner == track.mount)
             && (chosen.is_empty() || chosen.contains_key(id))
-            && track.path_in(folder).is_some()
-            && has_words(track, &words, &mut text)
+            && (folder.is_empty() || track.path_in(folder).is_some())
+            && (words.is_empty() || has_words(track, &words, &mut text));
+        if is_found {
+            total_bytes += track.bytes;
+            total_length_ms += track.length_ms();
+        }
+        is_found
     });
     let start = request.offset as usize;
     let end = if request.fills_reply { found.len() } else { start.saturating_add(limit).min(found.len()) };
@@ -126,8 +131,8 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64
     Ok(ListTracksReply {
         tracks: page.into_iter().map(|(id, track)| info(id, track)).take_while(fits).collect(),
         total: u32::try_from(found.len()).unwrap_or(u32::MAX),
-        total_bytes: found.iter().map(|(_, track)| track.bytes).sum(),
-        total_length_ms: found.iter().map(|(_, track)| track.length_ms()).sum(),
+        total_bytes,
+        total_length_ms,
     })
 }
 

@@ -120,12 +120,13 @@ pub(crate) struct Visible {
     pub(crate) catalog: Catalog,
     /// The mounts whose music is hidden.
     hidden: Vec<MountName>,
+    file_names: references::FileNames,
 }
 
 impl Visible {
     /// The whole library, as an owner sees it.
     pub(crate) fn all(catalog: Catalog) -> Self {
-        Self { catalog, hidden: Vec::new() }
+        Self { file_names: references::FileNames::of(&catalog.library), catalog, hidden: Vec::new() }
     }
 
     async fn of(raft: &RaftHandle, asker: &Requester, catalog: Catalog) -> Result<Self, Status> {
@@ -140,7 +141,7 @@ impl Visible {
             });
             hidden = denied.await.map_err(|refusal| from_refusal(&refusal))?;
         }
-        Ok(Self { catalog, hidden })
+        Ok(Self { hidden, ..Self::all(catalog) })
     }
 
     fn shows(&self, owner: Option<&MountName>) -> bool {

@@ -128,7 +128,8 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
         return Err(failure::invalid(format!("a playlist can list at most {max} tracks; give it folders instead")));
     }
     let (library, owner, mut warnings) = (&visible.catalog.library, playlist.mount.clone(), Vec::new());
-    let references = References::new(library, |track: &Track| track.is_usable_by(owner.as_ref()));
+    let references =
+        References::new(library, |track: &Track| track.is_usable_by(owner.as_ref())).sharing(&visible.file_names);
     let earlier = std::mem::take(&mut playlist.tracks);
     for reference in &content.tracks {
         match if content.skip_unknown { references.find_imported(reference) } else { references.find(reference) } {

@@ -1,13 +1,18 @@
 //! Finds the track that an id or a path names. This module does no IO.
 
 use std::{
-    borrow::Cow,
-    cell::{Cell, OnceCell},
     collections::BTreeMap,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use autoradio_icy::{charset, playlist::Location};
-use autoradio_machine::library::{Library, Track, TrackId};
+use autoradio_machine::{
+    SharedMap,
+    library::{Library, Track, TrackId},
+};
 use autoradio_proto::failure;
 use autoradio_text::{Action, advise, redact, unicode};
 use percent_encoding::percent_decode_str;
@@ -17,18 +22,53 @@ use tonic::{Code, Status};
 const COMMON_WORDS: &str = "album artist artists audio best bonus cd disc disk greatest hits interlude intro live music \
     of outro part piste pista side singles the titel title traccia track unknown untitled various vol volume";
 
-/// Building the index of file names costs as much as this many searches without it.
-const LOOKUPS_WITHOUT_INDEX: usize = 8;
+/// Building the index of file names costs as much as this many lookups without it.
+const LOOKUPS_WITHOUT_INDEX: usize = 4;
 
-/// The tracks with each folded file name, and their paths.
-type ByName<'a> = BTreeMap<String, Vec<(TrackId, &'a str)>>;
+/// Finds the tracks that have a file name. All lookups of one request share it, and so its index.
+#[derive(Clone)]
+pub(super) struct FileNames(Arc<FileNameIndex>);
+
+struct FileNameIndex {
+    tracks: SharedMap<TrackId, Arc<Track>>,
+    lookups: AtomicUsize,
+    /// For each folded name, the tracks and the indices of their paths.
+    by_name: OnceLock<BTreeMap<String, Vec<(TrackId, usize)>>>,
+}
+
+impl FileNames {
+    pub(super) fn of(library: &Library) -> Self {
+        let (lookups, by_name) = Default::default();
+        Self(Arc::new(FileNameIndex { tracks: library.tracks.clone(), lookups, by_name }))
+    }
+
+    fn all(&self) -> impl Iterator<Item = (&str, (TrackId, usize))> {
+        self.0.tracks.iter().flat_map(|(id, track)| {
+            let paths = track.paths.iter().enumerate();
+            paths.map(move |(index, path)| (parts(path).next().unwrap_or_default(), (*id, index)))
+        })
+    }
+
+    fn find(&self, name: &str) -> Vec<(TrackId, usize)> {
+        let name = folded(name);
+        if self.0.lookups.fetch_add(1, Ordering::Relaxed) < LOOKUPS_WITHOUT_INDEX {
+            let is_same = |it: &str| if it.is_ascii() { it.eq_ignore_ascii_case(&name) } else { folded(it) == name };
+            return self.all().filter(|(other, _)| is_same(other)).map(|(_, place)| place).collect();
+        }
+        let by_name = self.0.by_name.get_or_init(|| {
+            let mut by_name = BTreeMap::<_, Vec<_>>::new();
+            self.all().for_each(|(name, place)| by_name.entry(folded(name)).or_default().push(place));
+            by_name
+        });
+        by_name.get(&name).cloned().unwrap_or_default()
+    }
+}
 
 /// Looks up tracks among those that `is_candidate` accepts.
 pub(super) struct References<'a, F> {
     library: &'a Library,
     is_candidate: F,
-    by_name: OnceCell<ByName<'a>>,
-    lookups: Cell<usize>,
+    names: FileNames,
 }
 
 /// Removes the differences of case and of Unicode form.
@@ -98,22 +138,12 @@ fn is_same_song(entry: &[String], path: &[String], common: usize, track: &Track)
 
 impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
     pub(super) fn new(library: &'a Library, is_candidate: F) -> Self {
-        Self { library, is_candidate, by_name: OnceCell::new(), lookups: Cell::new(0) }
+        Self { library, is_candidate, names: FileNames::of(library) }
     }
 
-    /// Each path of each candidate, with its file name.
-    fn paths(&self) -> impl Iterator<Item = (&'a str, TrackId, &'a str)> {
-        let tracks = self.library.tracks.iter().filter(|(_, track)| (self.is_candidate)(track));
-        let paths = tracks.flat_map(|(id, track)| track.paths.iter().map(move |path| (*id, path.as_str())));
-        paths.map(|(id, path)| (parts(path).next().unwrap_or_default(), id, path))
-    }
-
-    fn index(&self) -> ByName<'a> {
-        let mut by_name = ByName::new();
-        for (name, id, path) in self.paths() {
-            by_name.entry(folded(name)).or_default().push((id, path));
-        }
-        by_name
+    /// Uses the index that earlier lookups have built, if it describes the same tracks.
+    pub(super) fn sharing(self, names: &FileNames) -> Self {
+        if names.0.tracks.ptr_eq(&self.library.tracks) { Self { names: names.clone(), ..self } } else { self }
     }
 
     fn get(&self, id: TrackId) -> Option<(TrackId, &'a Track)> {
@@ -121,14 +151,9 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
     }
 
     /// The tracks that have the same file name as `reference`.
-    fn namesakes(&self, reference: &str) -> Cow<'_, [(TrackId, &'a str)]> {
-        let name = folded(parts(reference).next().unwrap_or_default());
-        if self.lookups.replace(self.lookups.get() + 1) >= LOOKUPS_WITHOUT_INDEX {
-            return self.by_name.get_or_init(|| self.index()).get(&name).map_or(&[][..], Vec::as_slice).into();
-        }
-        let is_same =
-            |other: &str| if other.is_ascii() { other.eq_ignore_ascii_case(&name) } else { folded(other) == name };
-        self.paths().filter(|(other, ..)| is_same(other)).map(|(_, id, path)| (id, path)).collect()
+    fn namesakes(&self, reference: &str) -> Vec<(TrackId, &'a str)> {
+        let places = self.names.find(parts(reference).next().unwrap_or_default()).into_iter();
+        places.filter_map(|(id, index)| Some((id, self.get(id)?.1.paths.get(index)?.as_str()))).collect()
     }
 
     /// Finds a track by its id, its path, or the end of its path.

@@ -92,7 +92,7 @@ pub(super) fn info(id: TrackId, track: &Track) -> TrackInfo {
 
 impl Visible {
     pub(super) fn references(&self) -> References<'_, impl Fn(&Track) -> bool> {
-        References::new(&self.catalog.library, |track| self.shows(track.mount.as_ref()))
+        References::new(&self.catalog.library, |track| self.shows(track.mount.as_ref())).sharing(&self.file_names)
     }
 
     /// The tracks that the caller may see.
