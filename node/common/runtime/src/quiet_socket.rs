@@ -51,6 +51,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut writer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let reader = listener.accept().await.unwrap().0;
+        // tokio takes an accepted socket for readable until a read finds nothing.
+        assert_eq!(reader.try_read(&mut [0; 8]).unwrap_err().kind(), io::ErrorKind::WouldBlock);
         let quiet = QuietSocket::new(reader.as_fd());
         writer.write_all(b"frame").await.unwrap();
         assert!(timeout(Duration::from_millis(50), reader.readable()).await.is_err());
