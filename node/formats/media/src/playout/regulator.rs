@@ -26,6 +26,9 @@ const SEGMENT_RESERVE_US: i64 = 12_000_000;
 /// For this long after a mount's first audio, frames are played as soon as they arrive. They form the initial burst for
 /// the first listeners.
 const START_PERIOD: Duration = Duration::from_secs(2);
+/// The most audio in one step of the start period, in microseconds. Each such step first sets the clock back by its
+/// length. After a longer one, listeners would count as having run dry, and skip audio.
+const START_STEP_US_MAX: i64 = 1_000_000;
 /// Cap on the frame duration used to decide when a frame is due, in microseconds. Longer frames are scheduled as if
 /// they had this duration.
 const FRAME_US_MAX: i64 = 1_000_000;
@@ -494,6 +497,7 @@ impl Regulator {
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))
             && !self.has_stopped()
             && (sets_clock || is_due(lead_us + played_us, length_us))
+            && (self.queue.is_untimed || !sets_clock || played_us == 0 || played_us + length_us <= START_STEP_US_MAX)
         {
             played_us += length_us;
             items.extend(self.queue.pop());
