@@ -44,13 +44,13 @@ class Timeline(support.BrowserTest):
         cluster.kill(1)
         cluster.start(1)
         cluster.wait_until_healthy()
-        support.eventually("the outage goes on", lambda: kinds(cluster, mount)[-2:] == ["unknown", "off_air"])
+        support.eventually("the outage goes on", lambda: "all servers were down" in cluster.radioctl("timeline", mount))
 
         page = self.owner_page()
         open_timeline(page, mount)
         rows = page.get_by_role("table", name="What was on air").get_by_role("row")
         expect(rows.filter(has_text="DJ anna")).to_contain_text("On air, but sent no titles.")
-        expect(rows.filter(has_text="Unknown")).to_contain_text("No server was running")
+        expect(rows.filter(has_text=re.compile("all servers were down", re.I))).to_have_count(1)
         outage = page.get_by_role("table", name="Outages").get_by_role("row").last
         expect(outage).to_contain_text(re.compile("no source is connected", re.I))
         expect(outage).to_contain_text("Alert: Dead air on /live.mp3 (the message could not be delivered)")

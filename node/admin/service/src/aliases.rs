@@ -19,6 +19,7 @@ use tonic::{Request, Response, Status};
 
 use self::plan::{Step, describe};
 use crate::{
+    compute::compute,
     context::{Context, NodeHandle},
     mounts::{self, transact},
     service::{AdminService, parse, view_now},
@@ -79,9 +80,7 @@ async fn change(
 ) -> Result<(Catalog, Vec<Step>), Status> {
     let catalog = mounts::current(&context.raft).await?;
     let view = ClusterView { catalog: catalog.clone(), ..view_now(context) };
-    // Thousands of aliases would delay audio on an async worker.
-    let planned = tokio::task::spawn_blocking(move || plan(&view)).await;
-    let steps = planned.map_err(|error| Status::internal(error.to_string()))??;
+    let steps = compute(move || plan(&view)).await??;
     let mut done = 0;
     for batch in batches(&steps) {
         match write(context, caller, catalog.revision, batch).await {

@@ -25,12 +25,12 @@ use autoradio_proto::{
     failure,
 };
 use autoradio_text::Action;
-use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
 use crate::{
     AdminService, Context, NodeHandle,
     backup::restore_writer,
+    compute::compute,
     consequences,
     error::{from_backup, from_raft, from_refusal},
     mounts,
@@ -46,10 +46,6 @@ pub(crate) fn ids_since(raft: &RaftHandle, before: &Catalog, is_it: impl Fn(&Ite
     let bin = raft.catalog().bin;
     let new = bin.except_tracks().filter(|(id, item)| !before.bin.entries.contains_key(id) && is_it(item));
     new.map(|(id, _)| id.to_string()).collect()
-}
-
-async fn compute<T: Send + 'static>(work: impl FnOnce() -> Result<T, Status> + Send + 'static) -> Result<T, Status> {
-    spawn_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?
 }
 
 /// Whether an operator of the entry's mount may use it. A mount brings its recordings back, and its name may have passed
@@ -116,7 +112,7 @@ async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candi
         AudioUse::Track => by_track.get(&it.audio),
         AudioUse::Episode(key) | AudioUse::Upload(key) => by_episode.get(&key).or(by_show.get(&key.show)),
     };
-    let mut needed = compute(move || Ok(audio_in_bin(&catalog))).await?;
+    let mut needed = compute(move || audio_in_bin(&catalog)).await?;
     needed.retain(|it| entry_of(it).is_some());
     // If the nodes cannot be asked now, the status reports a loss later.
     let missing = context.playout.library().missing(&needed).await.unwrap_or_default();
@@ -166,7 +162,7 @@ impl Chosen {
             let (is_by_id, items) = chosen.map(|(at, item)| (selection.by_id.contains(&at), item)).unzip();
             Ok(Self { catalog: catalog.clone(), items, is_by_id, keep_ms })
         })
-        .await
+        .await?
     }
 
     async fn reply(self) -> Result<Response<ItemsReply>, Status> {
@@ -183,7 +179,7 @@ impl Chosen {
                     ..item.info()
                 })
             };
-            Ok(Response::new(ItemsReply { items: self.items.iter().filter_map(info).collect() }))
+            Response::new(ItemsReply { items: self.items.iter().filter_map(info).collect() })
         })
         .await
     }
@@ -196,7 +192,7 @@ async fn remove(context: &Context, asker: &Requester, ids: BTreeSet<BinId>) -> R
         let mut conflicts = 0;
         while conflicts < mounts::ATTEMPTS_MAX {
             let (catalog, ids) = (mounts::current(raft).await?, ids.clone());
-            let Some(write) = compute(move || Ok(next_removal(&catalog, &ids, from_ms))).await? else { return Ok(()) };
+            let Some(write) = compute(move || next_removal(&catalog, &ids, from_ms)).await? else { return Ok(()) };
             let proposed = raft.propose_as(asker, Command::Bin(Box::new(write))).await;
             match proposed.map_err(|error| from_raft(&error))?.response {
                 Applied::Txn { succeeded: true, .. } => has_removed = true,
@@ -248,11 +244,12 @@ impl Bin for AdminService {
         }
         (chosen.items, _) = restore(std::mem::take(&mut chosen.items), is_dry_run).await.map_err(from_backup)?;
         let noted = Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await;
-        noted.map_err(|status| if is_dry_run { status } else { failure::after("the items are restored", &status) })?;
+        let after = |status| if is_dry_run { status } else { failure::after("the items are restored", &status) };
+        noted.map_err(after)?;
         for item in chosen.items.iter_mut().filter(|item| item.state == State::Present) {
             item.end(State::Skipped, "it exists again");
         }
-        chosen.reply().await
+        chosen.reply().await.map_err(after)
     }
 
     async fn empty_bin(&self, request: Request<BinRequest>) -> Result<Response<ItemsReply>, Status> {
@@ -267,6 +264,7 @@ impl Bin for AdminService {
             consequences::check(&context, &asker, chosen.catalog.clone(), after).await?;
             remove(&context, &asker, chosen.items.iter().filter_map(|item| item.bin_id).collect()).await?;
         }
-        chosen.reply().await
+        let reply = chosen.reply().await;
+        reply.map_err(|status| if is_dry_run { status } else { failure::after("the items are removed", &status) })
     }
 }

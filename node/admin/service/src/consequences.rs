@@ -19,13 +19,13 @@ use autoradio_proto::consent::{Consent, Consequences};
 use autoradio_schedule::Clock;
 use imbl::ordmap::DiffItem;
 use jiff::tz::TimeZone;
-use tokio::task::spawn_blocking;
 use tonic::Status;
 
 pub(crate) use self::losses::carried_uploads;
 use self::music::Music;
 use crate::{
     Context,
+    compute::compute,
     error::{from_raft, from_refusal},
     shows,
     visibility::VisibleMounts,
@@ -166,7 +166,7 @@ pub(crate) async fn between(
         let change = Change { before: &before, after: &after, clock: &clock };
         shown_to(&visible, library.with_index(|index| change.consequences(index, &operators)))
     };
-    spawn_blocking(compare).await.map_err(|error| Status::internal(error.to_string()))
+    compute(compare).await
 }
 
 /// Rejects the change from one catalog to another, unless the caller consents to its consequences.
@@ -215,8 +215,8 @@ pub(crate) async fn rehearse(
         let (copy, who) = read.map_err(|refusal| from_refusal(&refusal))?;
         let before = copy.catalog();
         let mut rehearsal = Rehearsal { copy, caller: asker.caller(who) };
-        let made = spawn_blocking(move || Ok::<_, Status>(make(&mut rehearsal)?.then(|| rehearsal.catalog()))).await;
-        let Some(after) = made.map_err(|error| Status::internal(error.to_string()))?? else { return Ok(None) };
+        let made = compute(move || Ok::<_, Status>(make(&mut rehearsal)?.then(|| rehearsal.catalog()))).await;
+        let Some(after) = made?? else { return Ok(None) };
         check(context, asker, before, after).await?;
     }
     Ok(Some(asker.with_consent(Consent::Yes)))

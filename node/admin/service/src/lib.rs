@@ -9,6 +9,7 @@ mod backup;
 mod bin;
 mod certificates;
 mod cluster_settings;
+mod compute;
 mod connected_listeners;
 mod consequences;
 mod context;

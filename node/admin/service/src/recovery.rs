@@ -15,10 +15,9 @@ use autoradio_proto::{
     keep::{RecoverReply, RecoverRequest, Voter},
 };
 use autoradio_text::{Action, advise};
-use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use crate::{Context, NoNode, Recovery, members_and_backups::await_known_members};
+use crate::{Context, NoNode, Recovery, compute::compute_bulk, members_and_backups::await_known_members};
 
 /// The gaps that the new cluster has without the nodes in `gone`, and one sentence for each kind of data that it lacks.
 async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>, Vec<String>), Status> {
@@ -28,8 +27,8 @@ async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>,
     let mut missing_data = Vec::from_iter(records.filter_map(|loss| loss.what.clone()));
     let catalog = context.raft.catalog();
     let listed = catalog.clone();
-    let listed = spawn_blocking(move || [(needed_audio(&listed), false), (audio_in_bin(&listed), true)]).await;
-    for (needed, is_in_bin) in listed.map_err(|error| Status::internal(error.to_string()))? {
+    let listed = compute_bulk(move || [(needed_audio(&listed), false), (audio_in_bin(&listed), true)]).await;
+    for (needed, is_in_bin) in listed? {
         let (audio, archive_error) = context.playout.library().missing_or_out_of_reach(&needed).await?;
         if audio.is_empty() {
             continue;

@@ -16,10 +16,10 @@ use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::ETag;
 use autoradio_text::{Action, InvalidValue, Message, advise, invalid};
 use jiff::tz::TimeZone;
-use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
 use crate::{
+    compute::compute,
     context::{Context, NodeHandle},
     error::no_mount,
     files,
@@ -88,12 +88,12 @@ pub(crate) fn with_track_id(
 }
 
 /// Computes a reply on another thread, because a year of a full schedule has thousands of broadcasts.
-async fn compute<T: Send + 'static>(
+async fn with_view<T: Send + 'static>(
     context: &Context,
     work: impl FnOnce(&ClusterView) -> T + Send + 'static,
 ) -> Result<T, Status> {
     let view = view_now(context);
-    spawn_blocking(move || work(&view)).await.map_err(|error| Status::internal(error.to_string()))
+    compute(move || work(&view)).await
 }
 
 async fn add_feed_problems(context: &Context, view: &ClusterView, info: &mut ShowInfo) -> Result<(), Status> {
@@ -124,13 +124,13 @@ async fn change_show(
         mount.check_settings().map_err(failure::invalid)
     });
     let mount = changed.await?;
-    let reply = compute(context, move |view| {
+    let reply = with_view(context, move |view| {
         let schedule = Schedule { view, name: &name, mount: &mount, zone: &clock.zone, now_ms: clock.now_ms };
         let show = mount.show(id);
         let warnings = show.map(|show| warnings::after_change(&schedule, before.as_ref(), show)).unwrap_or_default();
         PutShowReply { show: show.map(|show| schedule.show(show)), warnings }
     });
-    let mut reply = reply.await?;
+    let mut reply = reply.await.map_err(|status| failure::after("the show is saved", &status))?;
     if let Some(info) = &mut reply.show {
         add_feed_problems(context, &view_now(context), info).await?;
     }
@@ -160,7 +160,8 @@ impl Shows for AdminService {
         let context = self.for_mount(&asker, &name).await?;
         let (catalog, mount) = (mounts::latest(&context.raft).await, name.clone());
         let settings = request.settings.unwrap_or_default();
-        let settings = compute(&context, move |_| with_track_id(&catalog, &mount, settings).map_err(failure::invalid));
+        let settings =
+            with_view(&context, move |_| with_track_id(&catalog, &mount, settings).map_err(failure::invalid));
         let settings = settings.await??;
         let change = |mount: &Mount, before: &Show, clock: &Clock| {
             check_version(&expected, mount, before)?;
@@ -227,7 +228,7 @@ impl Shows for AdminService {
             return Err(no_mount(&mount));
         }
         let Clock { zone, now_ms } = clock(&context).await?;
-        let shows = compute(&context, move |view| {
+        let shows = with_view(&context, move |view| {
             let is_listed =
                 |name: &MountName| only.as_ref().map_or(visible.includes(name.as_str()), |only| only == name);
             let mounts = view.catalog.mounts.iter().filter(|(name, _)| is_listed(name));
@@ -254,7 +255,7 @@ impl Shows for AdminService {
         let first = clock.date(if from.is_empty() { "today" } else { &from }).map_err(failure::invalid)?;
         let end = autoradio_timetable::add_days(first, if days == 0 { 7 } else { days.into() });
         let [start_ms, end_ms] = [first, end].map(|date| autoradio_timetable::day_ms(&clock.zone, date).start);
-        let reply = compute(&context, move |view| {
+        let reply = with_view(&context, move |view| {
             let schedule = Schedule { view, name: &name, mount: &mount, zone: &clock.zone, now_ms: clock.now_ms };
             let broadcasts = schedule.broadcasts(&(start_ms..end_ms), |_| true);
             ListBroadcastsReply { broadcasts, timezone: view.settings.timezone.clone() }

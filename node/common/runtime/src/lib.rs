@@ -27,6 +27,7 @@ pub mod port_owner;
 pub mod port_service;
 pub mod problems;
 pub mod quiet_socket;
+pub mod request_work;
 pub mod response_guard;
 pub mod socket_owner;
 pub mod socket_unit;

@@ -8,20 +8,35 @@ use std::{
 /// A socket with this much unread data is reported all the same. A larger mark would make the kernel grow its buffer.
 const QUIET_BYTES_MAX: libc::c_int = 32 * 1024;
 
-/// While this guard exists, arriving data causes no readiness event. Dropping it reports the data that has arrived.
-pub struct QuietSocket<'a>(BorrowedFd<'a>);
+/// Returns the TCP socket below a stream, if it has one of its own.
+pub type SocketOf<S> = fn(&S) -> Option<BorrowedFd<'_>>;
 
-impl<'a> QuietSocket<'a> {
+/// While this guard exists, arriving data causes no readiness event, but the end of the connection does. Dropping the
+/// guard reports the data that has arrived.
+pub struct QuietSocket<'a, S> {
+    stream: &'a mut S,
+    socket_of: SocketOf<S>,
+}
+
+impl<'a, S> QuietSocket<'a, S> {
+    /// `None` if the stream has no socket of its own.
     #[must_use]
-    pub fn new(socket: BorrowedFd<'a>) -> Self {
-        set_low_water_mark(socket, QUIET_BYTES_MAX);
-        Self(socket)
+    pub fn new(stream: &'a mut S, socket_of: SocketOf<S>) -> Option<Self> {
+        set_low_water_mark(socket_of(stream)?, QUIET_BYTES_MAX);
+        Some(Self { stream, socket_of })
+    }
+
+    /// The stream, to wait for its end.
+    pub fn stream(&mut self) -> &mut S {
+        self.stream
     }
 }
 
-impl Drop for QuietSocket<'_> {
+impl<S> Drop for QuietSocket<'_, S> {
     fn drop(&mut self) {
-        set_low_water_mark(self.0, 1);
+        if let Some(socket) = (self.socket_of)(self.stream) {
+            set_low_water_mark(socket, 1);
+        }
     }
 }
 
@@ -46,18 +61,33 @@ mod tests {
 
     use super::*;
 
+    /// Returns a writer, and a reader that has found nothing to read. tokio takes a new one for readable until then.
+    async fn connection() -> (TcpStream, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let writer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let reader = listener.accept().await.unwrap().0;
+        assert_eq!(reader.try_read(&mut [0; 8]).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        (writer, reader)
+    }
+
     #[tokio::test]
     async fn data_is_reported_when_the_guard_is_dropped() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut writer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let reader = listener.accept().await.unwrap().0;
-        // tokio takes an accepted socket for readable until a read finds nothing.
-        assert_eq!(reader.try_read(&mut [0; 8]).unwrap_err().kind(), io::ErrorKind::WouldBlock);
-        let quiet = QuietSocket::new(reader.as_fd());
+        let (mut writer, mut reader) = connection().await;
+        let mut quiet = QuietSocket::new(&mut reader, |it| Some(it.as_fd())).unwrap();
         writer.write_all(b"frame").await.unwrap();
-        assert!(timeout(Duration::from_millis(50), reader.readable()).await.is_err());
+        assert!(timeout(Duration::from_millis(50), quiet.stream().readable()).await.is_err());
         drop(quiet);
         timeout(Duration::from_secs(30), reader.readable()).await.unwrap().unwrap();
         assert_eq!(reader.try_read(&mut [0; 8]).unwrap(), 5);
+    }
+
+    #[tokio::test]
+    async fn end_of_the_connection_is_reported_at_once() {
+        let (mut writer, mut reader) = connection().await;
+        let mut quiet = QuietSocket::new(&mut reader, |it| Some(it.as_fd())).unwrap();
+        writer.write_all(b"frame").await.unwrap();
+        drop(writer);
+        timeout(Duration::from_secs(30), quiet.stream().readable()).await.unwrap().unwrap();
+        assert_eq!(quiet.stream().try_read(&mut [0; 8]).unwrap(), 5);
     }
 }

@@ -1,7 +1,6 @@
 //! Finds tracks by their path, their folder or their file, without visiting all. This module does no IO.
 
 use std::{
-    collections::BTreeSet,
     hash::{DefaultHasher, Hash, Hasher},
     sync::Arc,
 };
@@ -12,18 +11,18 @@ use autoradio_machine::{
     library::{Library, Track, TrackId},
 };
 use autoradio_text::unicode;
-use imbl::ordmap::DiffItem;
+use imbl::{OrdSet, ordmap::DiffItem};
 
-/// An index of the tracks. Each search first adds the changes since the previous one.
-#[derive(Default)]
+/// An index of the tracks. Each search first adds the changes since the previous one. A copy is almost free.
+#[derive(Clone, Default)]
 pub struct TrackIndex {
     /// The tracks that `entries` describes.
     tracks: SharedMap<TrackId, Arc<Track>>,
     /// The keys of each track's paths, of their folders, and of its SHA-256.
-    entries: BTreeSet<(u64, TrackId)>,
+    entries: OrdSet<(u64, TrackId)>,
     /// The same for the bin, without folders.
     bin: SharedMap<BinId, Arc<BinEntry>>,
-    bin_entries: BTreeSet<(u64, BinId)>,
+    bin_entries: OrdSet<(u64, BinId)>,
 }
 
 fn key(text: &str) -> u64 {

@@ -128,7 +128,11 @@ impl Library {
 
     /// Calls `search` with the index of the tracks. The first search builds it, so call this on a blocking thread.
     pub fn with_index<T>(&self, search: impl FnOnce(&mut TrackIndex) -> T) -> T {
-        self.0.index.with(search)
+        // A copy is searched, because an async worker takes the lock too.
+        let mut index = self.0.index.with(|index| index.clone());
+        let found = search(&mut index);
+        self.0.index.with(|known| *known = index);
+        found
     }
 
     /// The interface for hand-overs and backups.

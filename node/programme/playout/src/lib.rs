@@ -40,7 +40,6 @@ use autoradio_stream::logs::MountLogs;
 use autoradio_timetable::{UnknownTimeZone, cached_time_zone};
 use jiff::tz::TimeZone;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
-use tokio::sync::Semaphore;
 
 pub use self::{
     deck::ShowPart,
@@ -116,16 +115,14 @@ struct Shared {
     decks: Locked<BTreeMap<MountName, Arc<Locked<Deck>>>>,
     next_songs: Locked<BTreeMap<MountName, autoradio_text::Title>>,
     encoders: Encoders,
-    /// Lets one preview run at a time.
-    previews: Arc<Semaphore>,
 }
 
 impl Playout {
     /// Creates the handle. It does no IO.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
-        let (encoders, previews) = (Encoders::default(), Arc::new(Semaphore::new(1)));
-        Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders, previews }))
+        let encoders = Encoders::default();
+        Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders }))
     }
 
     /// Starts the background tasks.

@@ -1,13 +1,13 @@
 //! Shows a mount's day in advance. Any node can do that, as for the queue.
 
-use std::{io, time::Duration};
+use std::io;
 
 use autoradio_machine::MountName;
 use autoradio_proto::admin::ProgrammeReply;
+use autoradio_runtime::request_work::{compute_bulk, is_abandoned};
 use autoradio_timetable::day_ms;
 use futures_util::future::BoxFuture;
 use jiff::civil::Date;
-use tokio::{task::spawn_blocking, time::timeout};
 
 use crate::{
     Playout,
@@ -17,8 +17,6 @@ use crate::{
 
 /// The last day of a preview, counted from today. All days before it must be planned too.
 pub const PREVIEW_DAYS_MAX: i64 = 7;
-/// How long a preview waits for those of other callers. They run one at a time, so that they leave the CPU to the air.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The agenda reaches this far beyond the day.
 const AGENDA_MARGIN_MS: u64 = 3_600_000;
 
@@ -26,9 +24,6 @@ impl Playout {
     /// The log and the problems of a day that is at most [`PREVIEW_DAYS_MAX`] ahead.
     pub fn programme<'a>(&'a self, name: &'a MountName, date: Date) -> BoxFuture<'a, io::Result<ProgrammeReply>> {
         Box::pin(async move {
-            let permit = timeout(QUEUE_TIMEOUT, self.0.previews.clone().acquire_owned()).await;
-            let busy = |_| io::Error::new(io::ErrorKind::TimedOut, "the server is planning other days; try again");
-            let permit = permit.map_err(busy)?.map_err(io::Error::other)?;
             let (Report { edition, progress, .. }, catalog) = (self.best_report(name).await, self.0.ctx.raft.catalog());
             let (zone, timezone) = (self.zone(), self.0.ctx.raft.settings().zone().name.to_string());
             let empty = ProgrammeReply { date: date.to_string(), timezone, ..ProgrammeReply::default() };
@@ -37,17 +32,16 @@ impl Playout {
             let Some((mount, (old, situation))) = mount.zip(situation) else { return Ok(empty) };
             let name = name.clone();
             let plan = move || {
-                let _permit = permit;
                 let day = day_ms(&zone, date);
                 let during = situation.due_ms..day.end.max(situation.due_ms) + AGENDA_MARGIN_MS;
                 let agenda = &Agenda::new(&catalog, (&name, &mount), &zone, &during, false);
                 let (library, can_play) = (&catalog.library, &|_| true);
                 let inputs =
                     Inputs { library, name: &name, mount: &mount, agenda, zone: &zone, can_play, base_url: "" };
-                let (entries, problems) = preview(&old, &inputs, situation, &day);
+                let (entries, problems) = preview(&old, &inputs, situation, &day, &is_abandoned);
                 ProgrammeReply { entries, problems, ..empty }
             };
-            spawn_blocking(plan).await.map_err(io::Error::other)
+            compute_bulk(plan).await
         })
     }
 }

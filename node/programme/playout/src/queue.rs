@@ -8,10 +8,9 @@ use autoradio_machine::{
 };
 use autoradio_placement::{failover::music::keepers, reports::song::TrackPlay};
 use autoradio_proto::admin::{ListenerRequestInfo, PinInfo, QueueEntry, QueueReply};
-use autoradio_runtime::aligned;
+use autoradio_runtime::{aligned, request_work::compute};
 use autoradio_text::Title;
 use futures_util::future::BoxFuture;
-use tokio::task::spawn_blocking;
 
 use crate::{
     Playout,
@@ -172,7 +171,7 @@ impl Playout {
                 let recent = rotation.recent_songs().map(|(id, age_ms)| (id, age_ms + played_ms)).collect();
                 Queue { reply, played_request: rotation.request, granted: rotation.granted.clone(), recent }
             };
-            spawn_blocking(list).await.map_err(std::io::Error::other)
+            compute(list).await
         })
     }
 

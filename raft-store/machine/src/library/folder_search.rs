@@ -73,13 +73,22 @@ impl Results {
                 *ids = added.into();
             }
         }
+        self.make_room(0);
         Self { tracks: library.tracks.clone(), ..self }
     }
 
-    fn insert(&mut self, search: Search, ids: Arc<[TrackId]>) {
-        if self.ids.len() >= SEARCHES_MAX || self.ids.values().map(|it| it.len()).sum::<usize>() + ids.len() > IDS_MAX {
-            self.ids.clear();
+    /// Forgets single results, so that the others need no new search.
+    fn make_room(&mut self, new_ids: usize) {
+        let mut total = self.ids.values().map(|it| it.len()).sum::<usize>() + new_ids;
+        while (total > IDS_MAX || self.ids.len() >= SEARCHES_MAX)
+            && let Some((_, ids)) = self.ids.pop_last()
+        {
+            total -= ids.len();
         }
+    }
+
+    fn insert(&mut self, search: Search, ids: Arc<[TrackId]>) {
+        self.make_room(ids.len());
         self.ids.insert(search.into(), ids);
     }
 }

@@ -12,24 +12,23 @@ use autoradio_proto::{
     admin::{CheckCopiesReply, ListMissingReply, TRACKS_PER_CALL_MAX},
     failure,
 };
-use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::permit;
-use crate::{Context, mounts};
+use crate::{Context, compute::compute_bulk, mounts};
 
 /// The audio that the catalog needs, and that is on no reachable node.
 async fn missing_audio(context: &Context, catalog: &Catalog) -> Result<Vec<NeededAudio>, Status> {
     let catalog = catalog.clone();
-    let needed = spawn_blocking(move || needed_audio(&catalog)).await.map_err(|it| Status::internal(it.to_string()))?;
+    let needed = compute_bulk(move || needed_audio(&catalog)).await?;
     Ok(context.playout.library().missing(&needed).await?)
 }
 
 pub(super) async fn list_missing(context: &Context, asker: &Requester) -> Result<ListMissingReply, Status> {
     let (catalog, view) = (mounts::latest(&context.raft).await, context.view.now());
     let missing = missing_audio(context, &catalog).await?;
-    let described = spawn_blocking(move || describe_audio(&catalog, &missing)).await;
-    let (described, mut hidden) = (described.map_err(|error| Status::internal(error.to_string()))?, BTreeSet::new());
+    let described = compute_bulk(move || describe_audio(&catalog, &missing)).await?;
+    let mut hidden = BTreeSet::new();
     for mount in BTreeSet::from_iter(described.iter().filter_map(|item| item.mount.as_ref())) {
         hidden.extend(permit(&context.raft, asker, Some(mount)).await.is_err().then_some(mount));
     }

@@ -36,11 +36,11 @@ use autoradio_proto::{
     failure,
 };
 use bytes::Bytes;
-use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
 pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
+    compute::compute,
     consequences,
     context::{Context, NodeHandle},
     error::{from_raft, from_refusal, no_mount},
@@ -153,7 +153,7 @@ impl Visible {
         self,
         work: impl FnOnce(&Self) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
-        spawn_blocking(move || work(&self)).await.map_err(|error| Status::internal(error.to_string()))?
+        compute(move || work(&self)).await?
     }
 }
 

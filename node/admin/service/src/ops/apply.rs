@@ -28,7 +28,6 @@ use autoradio_proto::{
     failure,
 };
 use autoradio_schedule::Clock;
-use tokio::task::spawn_blocking;
 use tonic::Status;
 
 pub(super) use self::users::{Users, described_user, users_of};
@@ -37,7 +36,8 @@ use self::{
     writes::Writes,
 };
 use crate::{
-    consequences, context::Context, error::from_refusal, files, mounts, roles::Role, service::view_now, shows,
+    compute::compute_bulk, consequences, context::Context, error::from_refusal, files, mounts, roles::Role,
+    service::view_now, shows,
 };
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
@@ -70,15 +70,14 @@ pub(super) async fn run(
     } else {
         None
     };
-    // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
-    let planned = spawn_blocking(move || {
+    let planned = compute_bulk(move || {
         let mut plan = plan(&view, &request, clock.as_ref())?;
         let mut after = ClusterView { catalog: plan.after, ..view };
         let late = plan_around_mounts(&mut after, &machine, &request, now_ms)?;
         plan.after = after.catalog;
         Ok::<_, Status>((plan, late))
     });
-    let (mut plan, mut late) = planned.await.map_err(|error| Status::internal(error.to_string()))??;
+    let (mut plan, mut late) = planned.await??;
     Box::pin(cluster_settings::check_all(raft, &before, &plan.after, &settings)).await?;
     let mut early = Writes::default();
     cluster_settings::plan(&catalog.settings, settings, &mut early, &mut late);

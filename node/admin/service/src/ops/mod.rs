@@ -22,6 +22,7 @@ use tonic::{Request, Response, Status};
 pub(crate) use self::alerts::alerts_service;
 pub use self::early_check::authorize_apply;
 use super::{import_record, service::AdminService};
+use crate::compute::compute_bulk;
 
 #[tonic::async_trait]
 impl Ops for AdminService {
@@ -73,8 +74,7 @@ impl Ops for AdminService {
         let catalog = crate::mounts::latest(&raft).await;
         let (users, settings, now_ms) = (raft.read(apply::users_of), raft.settings(), raft.clock().now_ms());
         let export = move || export::whole_cluster(&catalog, &users, &settings.domain, now_ms);
-        let exported = tokio::task::spawn_blocking(export).await;
-        exported.map(Response::new).map_err(|error| Status::internal(error.to_string()))
+        compute_bulk(export).await.map(Response::new)
     }
 
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {

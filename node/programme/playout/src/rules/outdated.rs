@@ -43,8 +43,7 @@ impl LibraryChange<'_> {
         })
     }
 
-    /// New tags or a new cover of a track that is not planned wait for the next plan. That does not hold while nothing is
-    /// planned, because they may give a playlist its first song.
+    /// New tags or a new cover of a track that is not planned wait for the next plan, unless they change its playlists.
     fn concerns_track(&self, id: TrackId, planned: &Programme) -> bool {
         let Self { old, new, name, mount, agenda } = *self;
         let is_queued = new.queues.get(name).is_some_and(|edits| {
@@ -55,13 +54,13 @@ impl LibraryChange<'_> {
             return true;
         }
         let versions = [old, new].map(|library| library.tracks.get(&id));
+        let used = used_playlists(new, name, mount, agenda);
         if let [Some(old), Some(new)] = versions {
             let (tags, edited) = (new.tags.clone(), new.edited.clone());
             if (Track { tags, edited, cover: new.cover, ..Track::clone(old) }) == **new {
-                return false;
+                return used.values().any(|playlist| playlist.may_have(id, old) != playlist.may_have(id, new));
             }
         }
-        let used = used_playlists(new, name, mount, agenda);
         versions.into_iter().flatten().any(|track| used.values().any(|playlist| playlist.may_have(id, track)))
     }
 }

@@ -47,8 +47,8 @@ impl Body {
         Self { framing, buffer: read, may_be_unframed: false, overrun_deadline: None, is_unbatched: false }
     }
 
-    /// An unframed body that arrives through a short pipe. Its reads are not batched, because the pipe holds less audio
-    /// than plays between two batches.
+    /// An unframed body whose reads are not batched. A short pipe holds less audio than plays between two batches, and the
+    /// end of an RTMP stream would be noticed late.
     pub fn unbatched() -> Self {
         Self { is_unbatched: true, ..Self::framed(false, None, BytesMut::new()) }
     }

@@ -50,6 +50,7 @@ use intake::Intake;
 pub use intake::source_timeout;
 use numbering::Numbering;
 use output::Output;
+pub(super) use read_interval::READ_INTERVAL_MAX;
 pub use read_interval::SocketOf;
 use read_interval::read_interval;
 pub use saved::SavedPump;

@@ -9,7 +9,7 @@ use autoradio_placement::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{ClaimError, Claims, HeldClaim, Urgency, claim_if, release};
+use super::{ClaimError, Claims, HeldClaim, Urgency, claim_if, pump::READ_INTERVAL_MAX, release};
 use crate::{
     context::Context,
     logs::{LiveMount, SourceControl, SourceHandle, SourceState},
@@ -97,8 +97,8 @@ async fn free_slot(
             break;
         }
         // Reject the newcomer if the old connection has sent data meanwhile, because the newcomer is then a different
-        // encoder.
-        if !is_claiming && (!may_be_back || idle < waited) {
+        // encoder. The first read may return earlier data.
+        if !is_claiming && (!may_be_back || idle + READ_INTERVAL_MAX < waited) {
             return None;
         }
         sleep(until_stalled.min(CHECK_INTERVAL)).await;

@@ -16,7 +16,6 @@ use autoradio_stream::{
     origin::{Body, EndReason, SavedPump},
 };
 use autoradio_text::sanitize;
-use bytes::BytesMut;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -165,7 +164,7 @@ async fn run(
 ) -> Result<Option<(Connection<Transport>, &'static str)>, ConnectionError> {
     let counted = ctx.handover.stream();
     // An unframed body holds no bytes between reads, so a handover need not save it.
-    let mut body = Body::framed(false, None, BytesMut::new());
+    let mut body = Body::unbatched();
     let stopped = publication.run(&mut connection, |_| None, &mut body, &ctx.handover.frozen).await;
     let rejection = match (connection.failure().map(ToString::to_string), stopped.reason()) {
         (Some(failure), _) => {

@@ -24,6 +24,7 @@ use super::{
     report::{Report, Subject, check_unique},
 };
 use crate::{
+    compute::check_caller,
     context::Context,
     library::{self, Visible, clocks, playlist_warnings, playlists},
     ops::{alerts, receivers::edit_list},
@@ -109,6 +110,7 @@ pub(super) fn plan_playlists(
     }
     let (visible, mut steps) = (Visible::all(catalog.clone()), Vec::new());
     for WantedPlaylist { name, mount, content, settings } in wanted.iter().cloned() {
+        check_caller()?;
         let (subject, settings) = (playlist_subject(&name), settings.unwrap_or_default());
         let parsed: PlaylistName = name.parse().map_err(|reason| subject.rejected(reason))?;
         let before = catalog.library.playlists.get(&parsed).cloned();

@@ -16,6 +16,7 @@ use super::{
     report::{Report, Subject, changed_password, check_unique},
 };
 use crate::{
+    compute::check_caller,
     djs,
     settings::check_username,
     shows::{check_no_audio, with_track_id},
@@ -139,6 +140,7 @@ impl Parts<'_> {
         // A repeat needs the show that it repeats.
         let (repeats, originals): (Vec<_>, Vec<_>) = wanted.iter().partition(|show| show.repeat_of.is_some());
         for settings in originals.into_iter().chain(repeats) {
+            check_caller()?;
             let subject = self.subject("show", settings.name());
             let at = mount.shows.iter().position(|show| fold(&show.name) == fold(settings.name()));
             let id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);

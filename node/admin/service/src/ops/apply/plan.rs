@@ -27,7 +27,7 @@ use super::{
     parts::Parts,
     report::{Report, changed_password},
 };
-use crate::{service::parse, settings, users::check_given_hash};
+use crate::{compute::check_caller, service::parse, settings, users::check_given_hash};
 
 /// The planned change to one mount, with its DJs and shows.
 pub(super) struct Step {
@@ -68,6 +68,7 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
     let (mut after, mut mounts, mut listed, mut unchanged) = (view.clone(), Vec::new(), BTreeSet::new(), 0);
     let mut warnings = Vec::new();
     for wanted in &request.mounts {
+        check_caller()?;
         let name = parse(&wanted.name)?;
         if !listed.insert(name.clone()) {
             return Err(invalid_mount(&name, "the mount is listed twice"));

@@ -27,6 +27,7 @@ pub(crate) fn preview(
     inputs: &Inputs<'_>,
     mut situation: Situation,
     day: &Range<u64>,
+    must_stop: &dyn Fn() -> bool,
 ) -> (Vec<ProgrammeEntry>, Vec<ProgrammeProblem>) {
     let (mut old, day) = (old.clone(), day.start.max(situation.due_ms)..day.end);
     if !situation.is_on_air && old.anchor_ms.is_none() {
@@ -37,7 +38,7 @@ pub(crate) fn preview(
     }
     let mut planner =
         Planner::new(&old, inputs, Situation { is_on_air: true, is_interrupted: false, ..situation }, day.end);
-    let (rows, stop_ms) = planner.plan_rows(&day);
+    let (rows, stop_ms) = planner.plan_rows(&day, must_stop);
     let mut problems = planner.problems(&rows, &(day.start..stop_ms.unwrap_or(day.end).min(day.end)));
     problems.extend(stop_ms.filter(|stop_ms| *stop_ms < day.end).map(|stop_ms| ProgrammeProblem {
         time_ms: stop_ms.max(day.start),
@@ -67,7 +68,7 @@ fn live_entry(Part { name, period, .. }: &Part) -> ProgrammeEntry {
 
 impl Planner<'_> {
     /// Plans to the day's end. Also returns the time at which a limit has stopped that.
-    fn plan_rows(&mut self, day: &Range<u64>) -> (Vec<Row>, Option<u64>) {
+    fn plan_rows(&mut self, day: &Range<u64>, must_stop: &dyn Fn() -> bool) -> (Vec<Row>, Option<u64>) {
         let (mut rows, mut stop_ms) = (Vec::new(), None);
         for count in 0.. {
             // The last entry changes when the next one is added.
@@ -77,7 +78,7 @@ impl Planner<'_> {
             let start_ms = self.time_ms(entry.start);
             if start_ms >= day.end + OVERTIME_MS && !entry.is_jingle {
                 break;
-            } else if count >= ENTRIES_MAX.0 || rows.len() >= ENTRIES_MAX.1 {
+            } else if count >= ENTRIES_MAX.0 || rows.len() >= ENTRIES_MAX.1 || must_stop() {
                 stop_ms = Some(start_ms);
                 break;
             } else if let Some(live) = self.inputs.agenda.at(start_ms).filter(|part| part.is_live()) {

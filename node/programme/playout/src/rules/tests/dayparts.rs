@@ -220,3 +220,19 @@ fn only_a_change_that_concerns_the_mount_outdates_its_plan() {
     assert!(by_playlist(Playlist { insert: Some(InsertRule::EverySongs(2)), ..Playlist::default() }));
     assert!(is_outdated_by(&|library| library.playlists.clear()));
 }
+
+#[test]
+fn tag_that_takes_a_track_into_a_playlist_outdates_the_plan() {
+    let mut playlist = plain();
+    playlist.selection.genres = vec!["Jazz".into()];
+    let mut station = Station::songs(50, 50, 100_000, playlist);
+    (0..30).for_each(|id| station.track(id).tags.genre = "Jazz".into());
+    station.play(10, 10);
+    let is_outdated_by = |genre: &str| {
+        let (old, mut new) = (&station.library, station.library.clone());
+        Arc::make_mut(new.tracks.get_mut(&TrackId(40)).unwrap()).tags.genre = genre.into();
+        let (name, mount, agenda) = (&station.name, &station.mount, &station.agenda);
+        crate::rules::LibraryChange { old, new: &new, name, mount, agenda }.outdates(&station.programme)
+    };
+    assert_eq!(["Jazz", "Folk"].map(is_outdated_by), [true, false]);
+}

@@ -11,7 +11,7 @@ use crate::rules::agenda::Part;
 
 impl Station {
     pub(super) fn preview(&self, day: &std::ops::Range<u64>) -> (Vec<ProgrammeEntry>, Vec<ProgrammeProblem>) {
-        self.with_inputs(|inputs| preview(&self.programme, inputs, self.situation(), day))
+        self.with_inputs(|inputs| preview(&self.programme, inputs, self.situation(), day, &|| false))
     }
 }
 
@@ -108,6 +108,7 @@ fn preview_expects_a_fresh_bulletin_to_be_renewed_and_starts_while_a_dj_is_on_ai
     Arc::make_mut(station.library.tracks.get_mut(&TrackId(20)).unwrap()).expires_ms = Some(START_MS + 600_000);
     let station = station.with("news", on_time(&[0]));
     let (off_air, day) = (Situation { is_on_air: false, ..station.situation() }, START_MS..START_MS + 5 * HOUR_MS);
-    let (entries, problems) = station.with_inputs(|inputs| preview(&station.programme, inputs, off_air, &day));
+    let (entries, problems) =
+        station.with_inputs(|inputs| preview(&station.programme, inputs, off_air, &day, &|| false));
     assert_eq!((entries.iter().filter(|entry| entry.kind == "insert").count(), problems), (5, Vec::new()));
 }

@@ -4,19 +4,22 @@
 //! replication on the number of batches and packets. If all sources are read together, their frames reach another node
 //! in one write.
 
-use std::{os::fd::BorrowedFd, time::Duration};
+use std::time::Duration;
 
 use autoradio_runtime::quiet_socket::QuietSocket;
+pub use autoradio_runtime::quiet_socket::SocketOf;
 use tokio::{
     io::AsyncRead,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep_until, timeout_at},
 };
 
 use crate::origin::{Body, BodyError};
 
+/// The longest time for which a source's data waits unread.
+pub(in crate::origin) const READ_INTERVAL_MAX: Duration = Duration::from_millis(250);
 /// The read intervals, longest first. They are well below the playout clock's tolerance, and share their wake-ups with
 /// the node's other timers.
-const INTERVALS: [Duration; 2] = [Duration::from_millis(250), Duration::from_millis(125)];
+const INTERVALS: [Duration; 2] = [READ_INTERVAL_MAX, Duration::from_millis(125)];
 /// A read interval takes at most one part in this many of the players' buffer.
 const BUFFER_DIVISOR: u32 = 20;
 
@@ -25,10 +28,8 @@ pub(super) fn read_interval(player_buffer: Duration) -> Option<Duration> {
     INTERVALS.into_iter().find(|interval| *interval <= player_buffer / BUFFER_DIVISOR)
 }
 
-/// Returns the TCP socket below a source's stream, if it has one of its own.
-pub type SocketOf<S> = fn(&S) -> Option<BorrowedFd<'_>>;
-
-/// Reads the next bytes of a source, but not before `due`.
+/// Reads the next bytes of a source at `due`. A socket that closes is read at once, so that the mount is free for the
+/// next encoder.
 pub(super) async fn read_at<S: AsyncRead + Unpin>(
     due: Option<Instant>,
     body: &mut Body,
@@ -36,8 +37,14 @@ pub(super) async fn read_at<S: AsyncRead + Unpin>(
     socket_of: SocketOf<S>,
 ) -> Result<Option<bytes::Bytes>, BodyError> {
     if let Some(due) = due.filter(|due| *due > Instant::now()) {
-        let _quiet = socket_of(stream).map(QuietSocket::new);
-        sleep_until(due).await;
+        match QuietSocket::new(stream, socket_of) {
+            Some(mut quiet) => {
+                if let Ok(read) = timeout_at(due, body.next(quiet.stream())).await {
+                    return read;
+                }
+            }
+            None => sleep_until(due).await,
+        }
     }
     body.next(stream).await
 }
