@@ -100,7 +100,8 @@ async fn operators_manage_only_their_own_listeners_and_never_see_the_secret() {
     let read = async || KvClient::new(station.by_port()).range(request.clone()).await.unwrap().into_inner().kvs.pop();
     let stored = eventually("the mount has its id", read).await;
     let identity: serde_json::Value = serde_json::from_slice(&stored.value).unwrap();
-    let subject = format!("/live {}", identity["own"]["id"].as_str().unwrap());
+    // The stored id has no leading zeros.
+    let subject = format!("/live {:0>16}", identity["own"]["id"].as_str().unwrap());
     let transcode = Some(TranscodeSettings { source: "/live".into(), codec: "mp3".into(), ..Default::default() });
     let settings = Some(MountSettings { transcode, ..MountSettings::default() });
     root.create_mount(CreateMountRequest { settings, ..create("/dj/copy") }).await.unwrap();
