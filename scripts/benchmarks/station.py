@@ -95,7 +95,7 @@ def encode(text: str) -> str:
 
 def mount_id(mount: str) -> str:
     [entry] = json.loads(call_etcd("range", {"key": encode(IDENTITIES_PREFIX + mount)}))["kvs"]
-    return str(json.loads(b64decode(entry["value"]))["own"]["id"])
+    return str(json.loads(b64decode(entry["value"]))["own"]["id"]).zfill(16)
 
 
 def make_snapshot(cluster: Cluster, plan: Plan) -> Path:

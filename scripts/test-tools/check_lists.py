@@ -1,6 +1,7 @@
 """Checks the test lists in nextest's configuration against the tests that exist.
 
-Usage: cargo nextest list --message-format json | check_lists.py .config/nextest.toml
+Usage: check_lists.py .config/nextest.toml
+The input has lines from `cargo nextest list --message-format json`: first for all tests, and then for each part.
 """
 
 import json
@@ -51,14 +52,26 @@ def find_problems(profiles: dict[str, Any], tests: list[Test]) -> list[str]:
     return problems
 
 
+def find_left_out(tests: list[Test], parts: list[list[Test]]) -> list[str]:
+    selected = {test for part in parts for test in part}
+    left_out = [test for test in tests if not test.ignored and test not in selected]
+    return [f"{test.binary} {test.name} is in no part of scripts/test: correct the filters" for test in left_out]
+
+
+def read_listing(line: str, only_selected: bool) -> list[Test]:
+    return [
+        Test(binary, name, case["ignored"])
+        for binary, suite in json.loads(line)["rust-suites"].items()
+        for name, case in suite["testcases"].items()
+        if not only_selected or case["filter-match"]["status"] == "matches"
+    ]
+
+
 def main() -> int:
     config = Path(sys.argv[1])
-    tests = [
-        Test(binary, name, case["ignored"])
-        for binary, suite in json.load(sys.stdin)["rust-suites"].items()
-        for name, case in suite["testcases"].items()
-    ]
-    problems = find_problems(tomllib.loads(config.read_text())["profile"], tests)
+    first, *others = sys.stdin
+    tests, parts = read_listing(first, False), [read_listing(line, True) for line in others]
+    problems = find_problems(tomllib.loads(config.read_text())["profile"], tests) + find_left_out(tests, parts)
     for problem in problems:
         print(f"{config}: {problem}")
     return 1 if problems else 0

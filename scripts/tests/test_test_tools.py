@@ -32,7 +32,7 @@ def summary(name="unit", code=0, log="", cases=None, ci=""):
         return run("summary.py", folder, ci=ci)
 
 
-def check_lists(config, ignored=()):
+def check_lists(config, ignored=(), status="matches"):
     names = ["a::slow", "a::fixture", *ignored]
     suites = {
         "crate": {"testcases": {name: {"ignored": name in ("a::fixture", *ignored)} for name in names}},
@@ -41,7 +41,8 @@ def check_lists(config, ignored=()):
     with tempfile.NamedTemporaryFile("w") as file:
         file.write(f"[profile.manual]\ndefault-filter = 'test(=a::fixture)'\n{config}")
         file.flush()
-        return run("check_lists.py", file.name, json.dumps({"rust-suites": suites}))
+        part = {"crate": {"testcases": {"a::slow": {"ignored": False, "filter-match": {"status": status}}}}}
+        return run("check_lists.py", file.name, "\n".join(json.dumps({"rust-suites": it}) for it in (suites, part)))
 
 
 def override(filterset):
@@ -102,6 +103,9 @@ class Lists(Case):
     def test_a_filter_must_match_a_test(self):
         self.assertEqual(check_lists(override("test(=a::slow) | test(slow) | test(/^a::/)")), (0, ""))
         self.expect(check_lists(override("test(=a::gone)")), 1, "matches no test")
+
+    def test_a_test_that_no_part_selects_fails(self):
+        self.expect(check_lists("", status="mismatch"), 1, "crate a::slow is in no part")
 
     def test_an_ignored_test_that_never_runs_fails(self):
         self.expect(check_lists("", ignored=["a::needs_dig"]), 1, "crate a::needs_dig has #[ignore]")
