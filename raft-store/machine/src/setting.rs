@@ -375,9 +375,9 @@ impl Setting {
     }
 
     /// Looks up a setting by its key below [`SETTINGS_PREFIX`].
-    pub(crate) fn from_key(key: &[u8]) -> Result<Self, String> {
+    pub(crate) fn from_key(key: &[u8]) -> Result<Self, SettingError> {
         let name = key.strip_prefix(SETTINGS_PREFIX.as_bytes()).unwrap_or_default();
-        Self::from_name(&String::from_utf8_lossy(name)).map_err(|error| error.to_string())
+        Self::from_name(&String::from_utf8_lossy(name))
     }
 
     /// Parses a value as people type it, and returns its canonical form for the store. An empty value selects the
@@ -553,8 +553,10 @@ mod tests {
     #[test]
     fn keys_map_back_to_settings() {
         for setting in Setting::ALL {
-            assert_eq!(Setting::from_key(&setting.key()), Ok(setting));
+            assert_eq!(Setting::from_key(&setting.key()).ok(), Some(setting));
         }
-        assert!(Setting::from_key(b"autoradio/cluster/domian").unwrap_err().contains("domain, nameservers"));
+        assert!(
+            Setting::from_key(b"autoradio/cluster/domian").unwrap_err().to_string().contains("domain, nameservers")
+        );
     }
 }

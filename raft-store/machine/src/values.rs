@@ -166,7 +166,10 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
         KeyKind::Setting(_) => {
             let checked = match ListeningKey::of(key) {
                 Some(listening) => listening.check(value).map_err(String::from),
-                None => Setting::from_key(key).and_then(|setting| setting.parse_value(value)).map(drop),
+                None => Setting::from_key(key)
+                    .map_err(|error| error.to_string())
+                    .and_then(|setting| setting.parse_value(value))
+                    .map(drop),
             };
             checked.map_err(|reason| schema::invalid(key, reason))
         }
