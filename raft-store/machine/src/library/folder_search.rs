@@ -53,13 +53,23 @@ impl Results {
         // With more changes, new searches cost less.
         let changes_max = if self.ids.is_empty() { 0 } else { library.tracks.len() / 2 };
         let changed = library.changed_tracks(&self.tracks).take(changes_max + 1);
-        let changed = Vec::from_iter(changed.map(|id| (id, library.tracks.get(&id))));
+        let changed = Vec::from_iter(changed.map(|id| {
+            let new = library.tracks.get(&id);
+            let is_in_place =
+                |(old, new): &(&Arc<Track>, &Arc<Track>)| (&old.mount, &old.paths) == (&new.mount, &new.paths);
+            (id, new, self.tracks.get(&id).zip(new).filter(is_in_place))
+        }));
         if changed.len() > changes_max {
             self.ids.clear();
         }
         for (search, ids) in self.ids.iter_mut().filter(|_| !changed.is_empty()) {
             let (mut is_found, mut added, mut removed) = (search.matcher(), Vec::new(), BTreeSet::new());
-            for (id, track) in &changed {
+            let mut is_selected = search.selection.matcher(0);
+            for (id, track, edit_in_place) in &changed {
+                // Comparing the paths with the folders would take most of the time.
+                if edit_in_place.is_some_and(|(old, new)| is_selected(old) == is_selected(new)) {
+                    continue;
+                }
                 match (ids.binary_search(id).is_ok(), track.is_some_and(|track| is_found(track))) {
                     (false, true) => added.push(*id),
                     (true, false) => _ = removed.insert(*id),

@@ -14,6 +14,8 @@ use crate::playlist_users::users;
 
 /// How many unchanged tracks are tried first, to find one that a playlist has.
 const FIRST_SAMPLE: usize = 8;
+/// A playlist that has none among this many selects few tracks. The whole library remembers which.
+const SAMPLE_MAX: usize = 256;
 
 /// One of the two states of a [`Change`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,10 +68,12 @@ impl<'a, 'i> Music<'a, 'i> {
         loop {
             let next = Vec::from_iter(others.by_ref().take(count));
             part.tracks.extend(next.iter().copied().filter_map(entry));
-            let members = Members::new(&part, playlist.mount.as_ref(), now_ms);
+            let is_whole = count > SAMPLE_MAX;
+            let members = Members::new(if is_whole { library } else { &part }, playlist.mount.as_ref(), now_ms);
             let found = members.of(playlist, now_ms);
             // Whether a playlist plays its inserts depends on whether it has any song.
-            if next.len() < count || found.iter().any(|(id, _)| playlist.is_insert() || !members.is_insert(*id)) {
+            let has_song = found.iter().any(|(id, _)| playlist.is_insert() || !members.is_insert(*id));
+            if is_whole || next.len() < count || has_song {
                 let ids = found.iter().map(|(id, _)| *id);
                 return Sample {
                     members: ids.filter(|id| in_question.contains(id)).collect(),
@@ -117,9 +121,24 @@ impl<'a, 'i> Music<'a, 'i> {
         ids
     }
 
+    /// The changed tracks that may enter or leave a playlist. Most edits of tags concern none.
+    fn with_other_playlists(&self) -> BTreeSet<TrackId> {
+        let [before, after] = [State::Before, State::After].map(|state| self.library(state));
+        let selections = before.playlists.values().chain(after.playlists.values()).map(|it| &it.selection);
+        let selections = BTreeSet::from_iter(selections.take_while(|_| !self.changed.is_empty()));
+        let mut matchers = Vec::from_iter(selections.into_iter().map(|it| it.matcher(self.change.clock.now_ms)));
+        let may_move = |id: &TrackId| {
+            before.tracks.get(id).zip(after.tracks.get(id)).is_none_or(|(old, new)| {
+                (&old.mount, &old.paths, old.expires_ms) != (&new.mount, &new.paths, new.expires_ms)
+                    || matchers.iter_mut().any(|is_selected| is_selected(old) != is_selected(new))
+            })
+        };
+        self.changed.iter().copied().filter(may_move).collect()
+    }
+
     pub(super) fn consequences(&mut self) -> Vec<Consequence> {
         let [before, after] = [State::Before, State::After].map(|state| self.library(state));
-        let affected = &self.of_edited_inserts() | &self.changed;
+        let affected = &self.of_edited_inserts() | &self.with_other_playlists();
         let mut found = Vec::new();
         for (name, new) in &after.playlists {
             let Some(old) = before.playlists.get(name).filter(|old| !affected.is_empty() || *old != new) else {
