@@ -6,9 +6,11 @@ use std::{
     io::{self, ErrorKind},
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
+use autoradio_files::Locked;
 use autoradio_machine::library::{AudioId, TrackId};
 use tempfile::NamedTempFile;
 
@@ -27,6 +29,8 @@ pub(crate) const SPAN_ENDING: &str = ".span";
 pub(crate) struct Cache {
     copies: PathBuf,
     work: PathBuf,
+    /// The time of the last change to `copies`, and their size then. Measuring it visits every file.
+    measured: Arc<Locked<Option<(SystemTime, u64)>>>,
 }
 
 /// Treats a missing file as no result.
@@ -61,7 +65,7 @@ pub(crate) fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>>
 
 impl Cache {
     pub(crate) fn new(root: &Path) -> Self {
-        Self { copies: root.join("cache"), work: root.join("work") }
+        Self { copies: root.join("cache"), work: root.join("work"), measured: Arc::default() }
     }
 
     /// Opens a copy, and marks it as used.
@@ -104,6 +108,11 @@ impl Cache {
         for (.., path) in by_age(&self.work)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
             found(if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) })?;
         }
+        let Some(metadata) = found(fs::metadata(&self.copies))? else { return Ok(()) };
+        let changed = metadata.modified()?;
+        if self.measured.with(|measured| measured.is_some_and(|(at, bytes)| at == changed && bytes <= limit_bytes)) {
+            return Ok(());
+        }
         let is_span = |path: &Path| path.to_string_lossy().ends_with(SPAN_ENDING);
         let mut copies = by_age(&self.copies)?;
         copies.sort_by_key(|(.., path)| !is_span(path));
@@ -115,6 +124,7 @@ impl Cache {
             found(fs::remove_file(path))?;
             total_bytes -= bytes;
         }
+        self.measured.with(|measured| *measured = Some((changed, total_bytes)));
         Ok(())
     }
 }
@@ -139,6 +149,14 @@ mod tests {
         cache.trim(25).unwrap();
         assert_eq!(cache.tracks().unwrap(), [1, 4].map(TrackId).into());
         cache.trim(0).unwrap();
+        assert_eq!(cache.tracks().unwrap(), [TrackId(1)].into());
+        cache.trim(25).unwrap();
+        let mut file = cache.create().unwrap();
+        file.write_all(&[0; 20]).unwrap();
+        cache.keep(file, &name(5)).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        // A folder's time is coarser than this test.
+        File::open(&cache.copies).unwrap().set_modified(SystemTime::now() + IN_USE).unwrap();
+        cache.trim(25).unwrap();
         assert_eq!(cache.tracks().unwrap(), [TrackId(1)].into());
     }
 }

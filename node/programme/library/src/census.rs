@@ -113,14 +113,14 @@ impl Shared {
     /// entry lacks some audio, it counts only with `trusts_short_listings`.
     async fn find_missing(
         &self,
-        needed: &[NeededAudio],
+        folders: &BTreeMap<Folder, Vec<NeededAudio>>,
         known: &mut BTreeMap<Folder, Listing>,
         trusts_short_listings: bool,
     ) -> Result<Vec<NeededAudio>, DataError> {
-        if let Some(node) = self.files.unsurveyed_node().filter(|_| !needed.is_empty()) {
+        if let Some(node) = self.files.unsurveyed_node().filter(|_| !folders.is_empty()) {
             return Err(DataError::Peer { node, reason: "it has not reported its files yet".into() });
         }
-        let (folders, mut missing) = (by_folder(needed), Vec::new());
+        let mut missing = Vec::new();
         known.retain(|folder, _| folders.contains_key(folder));
         for (folder, needed) in folders {
             let holders = self.files.holders_of(&folder.0, folder.1);
@@ -129,19 +129,19 @@ impl Shared {
                 let trusted = if is_short { SHORT_LISTING_TRUSTED } else { LISTING_TRUSTED };
                 listing.holders == holders && listing.at.elapsed() < trusted && (trusts_short_listings || !is_short)
             };
-            let listing = match known.remove(&folder).filter(is_current) {
+            let listing = match known.remove(folder).filter(is_current) {
                 Some(listing) => listing,
                 None => {
                     let asked = holders.iter().map(|(node, _)| Holder::Node(*node)).chain([Holder::Archive]).collect();
                     let mut complete = BTreeSet::from_iter(needed.iter().map(|it| it.audio));
-                    for short in self.short_in_folder(&folder, needed.clone(), asked, 1).await? {
+                    for short in self.short_in_folder(folder, needed.clone(), asked, 1).await? {
                         complete.remove(&short.audio);
                     }
                     Listing { holders, complete, at: Instant::now() }
                 }
             };
-            missing.extend(needed.into_iter().filter(|it| !listing.complete.contains(&it.audio)));
-            known.insert(folder, listing);
+            missing.extend(needed.iter().filter(|it| !listing.complete.contains(&it.audio)));
+            known.insert(folder.clone(), listing);
         }
         Ok(missing)
     }
@@ -153,7 +153,7 @@ impl Library {
         Box::pin(async move {
             self.0.files.refresh_holders().await?;
             // A node's summary is a few seconds old, and may lack a track that it has just received.
-            let suspects = self.0.find_missing(needed, &mut BTreeMap::new(), false).await?;
+            let suspects = self.0.find_missing(&by_folder(needed), &mut BTreeMap::new(), false).await?;
             self.short_of_copies(&suspects, 1).await
         })
     }
@@ -210,14 +210,14 @@ fn is_same(one: &Catalog, other: &Catalog) -> bool {
 
 /// Runs until it is dropped. The reachable member with the lowest id counts for all.
 pub(crate) async fn run(shared: &Shared) {
-    let (mut known, mut needed) = (Catalog::default(), Vec::new());
+    let (mut known, mut needed) = (Catalog::default(), BTreeMap::new());
     let (mut listings, mut suspects) = (BTreeMap::new(), BTreeSet::new());
     loop {
         aligned::sleep(INTERVAL).await;
         let (catalog, view) = (shared.files.ctx.raft.catalog(), shared.files.ctx.view.now());
         if !is_same(&known, &catalog) {
             known = catalog.clone();
-            let read = move || (needed_audio(&catalog), crate::bin::sizes(&catalog).values().sum());
+            let read = move || (by_folder(&needed_audio(&catalog)), crate::bin::sizes(&catalog).values().sum());
             let (all, bin_bytes) = spawn_blocking(read).await.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot read the library's index; this is a bug");
                 Default::default()

@@ -48,12 +48,20 @@ fn binned_track(entry: &BinEntry) -> Option<(TrackId, &Arc<Track>)> {
 
 impl TrackIndex {
     fn update(&mut self, library: &Library) {
+        let mut added = Vec::new();
         for id in library.changed_tracks(&self.tracks) {
-            for key in keys(self.tracks.get(&id)) {
-                self.entries.remove(&(key, id));
+            let (old, new) = (self.tracks.get(&id), library.tracks.get(&id));
+            if old.map(|it| (&it.paths, &it.sha256)) != new.map(|it| (&it.paths, &it.sha256)) {
+                for key in keys(old) {
+                    self.entries.remove(&(key, id));
+                }
+                added.extend(keys(new).map(|key| (key, id)));
             }
-            self.entries.extend(keys(library.tracks.get(&id)).map(|key| (key, id)));
         }
+        // An empty set takes sorted entries several times faster.
+        added.sort_unstable();
+        added.dedup();
+        self.entries.extend(added);
         self.tracks = library.tracks.clone();
     }
 

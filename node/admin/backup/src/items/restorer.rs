@@ -64,11 +64,20 @@ pub fn restore(
             index: RefCell::default(),
             has_written: false,
         };
+        let library = context.library.clone();
         // A library has up to 200,000 tracks, which would hold up the runtime's thread.
-        let work = spawn_blocking(move || match restorer.run(&mut items, saved.as_deref()) {
-            Ok(()) => Ok((items, restorer.catalog())),
-            Err(error) if restorer.has_written => Err(error.after("some items are restored")),
-            Err(error) => Err(error),
+        let work = spawn_blocking(move || {
+            let result = library.with_index(|index| {
+                restorer.index.replace(index.clone());
+                let result = restorer.run(&mut items, saved.as_deref());
+                *index = restorer.index.take();
+                result
+            });
+            match result {
+                Ok(()) => Ok((items, restorer.catalog())),
+                Err(error) if restorer.has_written => Err(error.after("some items are restored")),
+                Err(error) => Err(error),
+            }
         });
         work.await?
     })
