@@ -4,14 +4,14 @@ import { api, mountPath } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { field, input } from "../../lib/form.js";
 import { toLocalInput } from "../../lib/format.js";
-import { canEdit } from "../../lib/session.js";
+import { canEdit, seesAllMounts } from "../../lib/session.js";
 import { contentText, roleText, timesLines } from "./playlist-summary.js";
 
 /**
  * Whether the user may change a track or a playlist. What is shared needs the right to change all mounts.
  * @param {{mount: string}} item
  */
-export const canManage = ({ mount }) => canEdit(mount || "/");
+export const canManage = ({ mount }) => (mount ? canEdit(mount) : canEdit("/") && seesAllMounts());
 
 /** @param {string} name */
 export const playlistHref = name => `#/music/playlist/${encodeURIComponent(name)}`;
