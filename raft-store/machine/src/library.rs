@@ -72,7 +72,7 @@ pub struct Library {
     /// The audio that belongs to no track, and when it may be deleted, in milliseconds since 1970. Audio that is not
     /// listed here is never deleted, so restoring an older configuration loses none.
     pub discarded: SharedMap<AudioId, u64>,
-    /// What searches for the tracks of playlists have found.
+    /// A cache of the tracks in each playlist's folders. It is neither stored nor replicated.
     pub searches: FolderSearches,
 }
 

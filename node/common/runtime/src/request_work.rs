@@ -74,7 +74,7 @@ pub async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stati
     result.await.map_err(io::Error::other)
 }
 
-/// Whether this thread runs a computation whose result nobody will read. A long loop checks it in each round.
+/// Whether the caller of this thread's computation has gone. Long loops check it, and stop early.
 #[must_use]
 pub fn is_abandoned() -> bool {
     CALLER_GONE.with_borrow(|token| token.as_ref().is_some_and(CancellationToken::is_cancelled))
