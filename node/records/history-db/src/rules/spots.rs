@@ -18,6 +18,8 @@ const SETTLE_MS: i64 = 15_000;
 const TOLERANCE_MS: i64 = 1_500;
 /// A song that starts this soon after a due time may have been planned to start before it.
 const SONG_SLACK_MS: i64 = 10_000;
+/// Playout starts a track again if it was interrupted for this long, before as much of it had played.
+const REPLAY_MS: i64 = 5_000;
 /// No airing waits longer. Queries read this far beyond their range.
 const WAIT_MAX_MS: i64 = DAY_MS;
 const PLAYOUT: &str = "playout";
@@ -32,6 +34,14 @@ pub(crate) struct InsertAiring {
     pub played_ms: i64,
     /// The start of the first gap between the parts.
     interrupted_ms: Option<i64>,
+}
+
+impl InsertAiring {
+    /// Whether a part with the same id continues it. A track that starts again keeps its id, but is a new airing.
+    fn is_continued_by(&self, insert: &Insert, start_ms: i64) -> bool {
+        let gap_ms_max = if self.played_ms < REPLAY_MS { REPLAY_MS } else { MAX_GAP_MS };
+        self.insert.due_ms == insert.due_ms && start_ms - self.period.end <= gap_ms_max
+    }
 }
 
 /// The airings of one mount, in order of start time.
@@ -50,8 +60,7 @@ impl InsertAirings {
             return;
         }
         let key = (insert.id, insert.track.clone());
-        let continues =
-            |it: &&mut InsertAiring| it.insert.due_ms == insert.due_ms && start_ms - it.period.end <= MAX_GAP_MS;
+        let continues = |it: &&mut InsertAiring| it.is_continued_by(&insert, start_ms);
         if let Some(airing) = self.latest.get(&key).and_then(|index| self.all.get_mut(*index)).filter(continues) {
             if start_ms > airing.period.end {
                 airing.interrupted_ms.get_or_insert(airing.period.end);

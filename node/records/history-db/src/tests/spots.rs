@@ -184,6 +184,20 @@ fn airing_that_waits_for_a_long_song_or_still_plays_is_not_listed() {
 }
 
 #[test]
+fn airing_that_starts_again_after_a_dj_is_a_new_one() {
+    let node = Node::with([
+        source("playout", 0, 102),
+        order("spots", 100, ""),
+        aired(100, 102, spot(1, Some(100))),
+        source("dj", 102, 140),
+        source("playout", 140, 300),
+        aired(140, 170, spot(1, Some(100))),
+    ]);
+    assert_eq!(outcomes(&node, 400), ["100 cut: the DJ ada went on air", "140 aired"]);
+    assert_eq!(Vec::from_iter(rows(&node, &query(400)).iter().map(|row| row.length_ms / SECOND)), [2, 30]);
+}
+
+#[test]
 fn cut_airing_has_its_reason() {
     let node = Node::with([
         source("playout", 0, 210),

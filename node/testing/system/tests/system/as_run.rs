@@ -44,9 +44,15 @@ fn items_agree_with_the_decoded_audio() {
     let show = "aevalsrc='sin(7540*t)*between(t,12,20)/4+(random(0)-0.5)/2000':s=44100";
     let _dj = Tone::of(&cluster.testbed, Encoding::Mp3, &cluster.create_dj(1, MOUNT, "anna"), "10.77.0.3", show);
     wait("music has replaced the silence", &|items| items.iter().rev().skip(3).any(|it| it["kind"] == "silence"));
-    let heard = detect_tones(&listener.finish(Encoding::Mp3));
+    let mut heard = detect_tones(&listener.finish(Encoding::Mp3));
 
-    let heard = Vec::from_iter(heard.into_iter().filter(|(_, length)| *length >= Duration::from_secs(1)));
+    // As in the log, less than a second of a track belongs to the item before it.
+    heard.dedup_by(|(_, length), (_, before)| {
+        let is_sliver = *length < Duration::from_secs(1);
+        *before += if is_sliver { *length } else { Duration::ZERO };
+        is_sliver
+    });
+    heard.retain(|(_, length)| *length >= Duration::from_secs(1));
     let items =
         Vec::from_iter(items().into_iter().filter(|it| it["listeners"] == 1 && it["length_s"].as_f64() >= Some(1.0)));
     let logged = Vec::from_iter(items.iter().map(|it| (tone_hz(it), it["length_s"].as_f64().unwrap())));
