@@ -67,8 +67,8 @@ impl Level {
     /// The level of all changes after `1f058480`. Users can log in on the client port while auth is disabled. `apply`
     /// ends a person's API tokens and signed links with their access, limits an operator of one mount to that mount,
     /// and gives a new mount nothing of a deleted namesake. A mount that becomes private stops playing as a fallback.
-    /// It destroys the stored listener key. It also adds the cluster settings `trial` and `log-source-addresses`, and the
-    /// alert condition `restart`.
+    /// It destroys the stored listener key, and turns on `convert_sources` for mounts with playlists. It also adds the
+    /// cluster settings `trial` and `log-source-addresses`, and the alert condition `restart`.
     pub const ELEVENTH: Self = Self(11);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::ELEVENTH;
@@ -235,6 +235,7 @@ impl Machine {
                 }
                 if self.level < Level::ELEVENTH && to >= Level::ELEVENTH {
                     self.destroy_listener_key();
+                    self.convert_sources_beside_playlists();
                 }
                 self.level = self.level.max(to);
                 Ok(Response::Done)

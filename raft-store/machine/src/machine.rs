@@ -80,7 +80,7 @@ impl Machine {
         let events = match &result {
             Ok(_) => {
                 match command {
-                    // These commands write identities themselves, and change no mount.
+                    // These commands write identities themselves, and change nothing that an identity depends on.
                     _ if matches!(command.inner(), Command::Raise { .. } | Command::Reassign(_)) => {}
                     Command::As(attributed) => {
                         self.fill_bin(&attributed.caller);

@@ -1,6 +1,7 @@
 //! A mount's configuration, stored as JSON under `autoradio/mounts/PATH`.
 
 mod appearance;
+mod conversion;
 mod fields;
 mod latency;
 

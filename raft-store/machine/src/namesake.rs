@@ -65,7 +65,8 @@ impl Machine {
         self.store.delete(&key(LibraryKey::Queue(mount.clone())));
     }
 
-    fn edit_json(&mut self, key: &Bytes, edit: impl FnOnce(&mut Value)) {
+    /// Edits a stored object in `apply`, and keeps the fields that this version does not know.
+    pub(crate) fn edit_json(&mut self, key: &Bytes, edit: impl FnOnce(&mut Value)) {
         let stored = self.store.get(key).and_then(|pair| serde_json::from_slice(pair.value).ok());
         if let Some(mut json) = stored.filter(Value::is_object) {
             edit(&mut json);

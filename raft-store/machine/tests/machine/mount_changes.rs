@@ -127,6 +127,23 @@ fn an_operator_cannot_reach_a_protected_mount_through_fallbacks() {
 }
 
 #[test]
+fn the_eleventh_level_turns_conversion_on_beside_playlists_once() {
+    let mut run = cluster();
+    run.raise(Level::TENTH);
+    let with_music = Command::Put(put(OWN, &mount(json!({"playlist": ["night"], "unknown": 1}))));
+    run.ok(with_music.clone());
+    run.ok(Command::Put(put("autoradio/mounts/plain", &mount(json!({})))));
+    let converting = |run: &Run| Vec::from_iter(run.machine.catalog().mounts.values().map(|it| it.convert_sources));
+    run.raise(Level::ELEVENTH);
+    assert_eq!(converting(&run), [true, false]);
+    let stored = run.machine.range(&crate::get(OWN, "")).unwrap().kvs.remove(0).value;
+    assert_eq!(serde_json::from_slice::<Value>(&stored).unwrap()["unknown"], 1);
+    run.ok(with_music);
+    run.raise(Level::ELEVENTH);
+    assert_eq!(converting(&run), [false, false]);
+}
+
+#[test]
 fn an_edit_keeps_unknown_fields_at_every_depth() {
     let mut run = cluster();
     let dj = |colour: &str| json!({"password_hash": "$argon2id$x", "priority": 1, "colour": colour});

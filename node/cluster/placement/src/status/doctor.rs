@@ -17,11 +17,7 @@ pub use self::{
     delegation::{Delegation, check as check_delegation},
     ports::{Probe, Service, probes},
 };
-use crate::{
-    ClusterView,
-    label::{first_and_more, node_label},
-    status::health::health,
-};
+use crate::{ClusterView, label::node_label, status::health::health};
 
 /// A node's measurements of itself. Nodes of different releases exchange them, so a missing field has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +104,7 @@ impl Finding {
     }
 }
 
-/// Reports whether the client port needs a login. An open port is only a note, because it is the default.
+/// Reports whether the client port needs a login.
 #[must_use]
 pub fn check_authentication(is_enabled: bool) -> Finding {
     let exception = if is_enabled { "" } else { ", except for the servers' administrators and trusted networks" };
@@ -126,7 +122,6 @@ pub fn diagnose(
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
     findings.extend(health.mount_warnings.iter().map(|warning| Finding::note("mounts", &warning.text, "")));
-    findings.extend(unconverted_mounts(view));
     findings.push(match health.can_lose() {
         0 if health.fault_tolerance.can_lose > 0 && health.music_spare == 0 => Finding::note(
             "cluster",
@@ -164,17 +159,4 @@ pub fn diagnose(
     findings.extend(ports::check(view, nodes));
     findings.extend(machine::check(view, nodes));
     findings
-}
-
-/// Advises conversion for the mounts that have playlists without it.
-fn unconverted_mounts(view: &ClusterView) -> Option<Finding> {
-    let mounts = view.catalog.mounts.iter().filter(|(_, mount)| !mount.playlist.is_empty() && !mount.convert_sources);
-    let names: Vec<_> = mounts.map(|(name, _)| name).collect();
-    let first = names.first()?;
-    let mounts = first_and_more(first, names.len());
-    Some(Finding::note(
-        "mounts",
-        format!("On {mounts}, a DJ who sends another format than the playlists disconnects some listeners."),
-        format!("Turn on the conversion of sources{}.", Action::EditMount.on(first).with("--convert-sources")),
-    ))
 }

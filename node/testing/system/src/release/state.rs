@@ -259,7 +259,7 @@ fn remove_volatile(value: &mut Value) {
 fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => {
-            for (name, value) in fields.iter().filter(|(name, _)| !is_dropped_by_upgrade(recorded, current, name)) {
+            for (name, value) in fields.iter().filter(|(name, _)| !is_changed_by_upgrade(recorded, current, name)) {
                 differences(value, &current[name], &format!("{path}.{name}"), found);
             }
         }
@@ -277,9 +277,12 @@ fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<St
     }
 }
 
-/// Whether the changelog announces that an upgrade removes this field: an erased value, the
-/// expiry of a show that never chose one, and that of audio that a person uploaded.
-fn is_dropped_by_upgrade(recorded: &Value, current: &Value, field: &str) -> bool {
+/// Whether the changelog announces that an upgrade changes this field. It turns on conversion beside playlists. It removes
+/// an erased value, the expiry of a show that never chose one, and that of audio that a person uploaded.
+fn is_changed_by_upgrade(recorded: &Value, current: &Value, field: &str) -> bool {
+    if field == "convert_sources" {
+        return current[field] == true && recorded["playlist"].get(0).is_some();
+    }
     current[field].is_null()
         && match field {
             "value" => {
