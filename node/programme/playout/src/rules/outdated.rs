@@ -2,7 +2,7 @@
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{Library, Track, TrackId},
+    library::{Library, Playlist, PlaylistName, Track, TrackId},
 };
 use imbl::ordmap::DiffItem;
 
@@ -20,6 +20,12 @@ pub(crate) struct LibraryChange<'a> {
     pub agenda: &'a Agenda,
 }
 
+/// The playlists of inserts, and their steps. Each concerns every mount, because it takes its tracks out of the songs.
+fn insert_lists(library: &Library) -> impl Iterator<Item = (&PlaylistName, &Playlist)> {
+    let inserts = library.playlists.iter().filter(|(_, playlist)| playlist.is_insert());
+    inserts.flat_map(|(name, playlist)| library.with_steps((name, playlist)))
+}
+
 impl LibraryChange<'_> {
     pub(crate) fn outdates(&self, planned: &Programme) -> bool {
         let Self { old, new, name, .. } = *self;
@@ -29,16 +35,14 @@ impl LibraryChange<'_> {
             || changed.any(|(index, id)| index == CHECKED_TRACKS_MAX || self.concerns_track(id, planned))
     }
 
-    /// Any playlist of inserts counts, because it takes its tracks out of the songs.
     fn concerns_playlists(&self) -> bool {
         let Self { old, new, name, mount, agenda } = *self;
         old.playlists.diff(&new.playlists).any(|change| {
             let (DiffItem::Add(changed, _) | DiffItem::Remove(changed, _) | DiffItem::Update { new: (changed, _), .. }) =
                 change;
             [old, new].into_iter().any(|library| {
-                let inserts = library.playlists.iter().filter(|(_, playlist)| playlist.is_insert());
                 used_playlists(library, name, mount, agenda).contains_key(changed)
-                    || inserts.flat_map(|(name, it)| library.with_steps((name, it))).any(|(name, _)| name == changed)
+                    || insert_lists(library).any(|(name, _)| name == changed)
             })
         })
     }
@@ -53,12 +57,13 @@ impl LibraryChange<'_> {
         if is_queued || planned.entries.is_empty() || planned.entries.iter().any(|entry| entry.track == id) {
             return true;
         }
-        let versions = [old, new].map(|library| library.tracks.get(&id));
+        let (versions, inserts) = ([old, new].map(|library| library.tracks.get(&id)), insert_lists(new));
         let used = used_playlists(new, name, mount, agenda);
         if let [Some(old), Some(new)] = versions {
             let (tags, edited) = (new.tags.clone(), new.edited.clone());
             if (Track { tags, edited, cover: new.cover, ..Track::clone(old) }) == **new {
-                return used.values().any(|playlist| playlist.may_have(id, old) != playlist.may_have(id, new));
+                let mut lists = used.into_iter().chain(inserts);
+                return lists.any(|(_, playlist)| playlist.may_have(id, old) != playlist.may_have(id, new));
             }
         }
         versions.into_iter().flatten().any(|track| used.values().any(|playlist| playlist.may_have(id, track)))

@@ -227,6 +227,8 @@ fn tag_that_takes_a_track_into_a_playlist_outdates_the_plan() {
     playlist.selection.genres = vec!["Jazz".into()];
     let mut station = Station::songs(50, 50, 100_000, playlist);
     (0..30).for_each(|id| station.track(id).tags.genre = "Jazz".into());
+    let selection = Selection { genres: vec!["Spot".into()], ..Selection::default() };
+    station.define("unused", Playlist { folders: vec![String::new()], selection, ..insert(InsertRule::InClocks) });
     station.play(10, 10);
     let is_outdated_by = |genre: &str| {
         let (old, mut new) = (&station.library, station.library.clone());
@@ -234,5 +236,5 @@ fn tag_that_takes_a_track_into_a_playlist_outdates_the_plan() {
         let (name, mount, agenda) = (&station.name, &station.mount, &station.agenda);
         crate::rules::LibraryChange { old, new: &new, name, mount, agenda }.outdates(&station.programme)
     };
-    assert_eq!(["Jazz", "Folk"].map(is_outdated_by), [true, false]);
+    assert_eq!(["Jazz", "Spot", "Folk"].map(is_outdated_by), [true, true, false]);
 }
