@@ -38,6 +38,7 @@ pub(crate) struct Version {
     url_hash: String,
     validators: Validators,
     episode_hash: String,
+    episode_interval_s: u32,
     /// Whether the file is wanted even if it is this version.
     is_wanted: bool,
     /// When this version was last seen; `None` if that may be long ago.
@@ -56,6 +57,7 @@ impl Version {
             url_hash: state.url_hash.clone(),
             validators,
             episode_hash: state.episode_hash.clone(),
+            episode_interval_s: state.episode_interval_s,
             is_wanted,
             seen_ms,
         }
@@ -82,6 +84,7 @@ impl Version {
         state.etag.clone_from(&self.validators.etag);
         state.last_modified.clone_from(&self.validators.last_modified);
         state.episode_hash.clone_from(&self.episode_hash);
+        state.episode_interval_s = self.episode_interval_s;
     }
 }
 
@@ -161,13 +164,14 @@ pub(crate) async fn find(
     let charset = response.header(header::CONTENT_TYPE).split_once("charset=").map_or("UTF-8", |(_, label)| label);
     let charset = charset.trim_matches(['"', ';', ' ']).to_owned();
     let parsed = spawn_blocking(move || feed::newest(&start, &charset, now_ms));
-    let Newest { mut episode, has_future_episode } = parsed.await.map_err(io::Error::other)??;
+    let Newest { mut episode, has_future_episode, interval_s } = parsed.await.map_err(io::Error::other)??;
     episode.date = episode.date.map(|date| date.or_local(offset_s));
     if has_future_episode {
         // That episode becomes the newest although the feed stays the same.
         version.validators = Validators::default();
     }
     version.episode_hash = short_hash(&episode.identity());
+    version.episode_interval_s = interval_s;
     let is_known = version.episode_hash == known.episode_hash;
     if is_known && episode.date.is_some() && !known.is_wanted {
         return Ok(Found { version, file: None });

@@ -71,6 +71,9 @@ pub struct DownloadState {
     pub last_modified: String,
     /// A hash that identifies the feed's episode. Empty if the URL is no feed.
     pub episode_hash: String,
+    /// The usual time between the feed's episodes, or 0 if that is unknown.
+    #[serde(skip_serializing_if = "is_default")]
+    pub episode_interval_s: u32,
     /// Why the last check failed. Empty if it succeeded.
     pub error: String,
 }
@@ -82,8 +85,10 @@ impl Download {
     pub const MAX_AGE_S: RangeInclusive<u32> = 60..=365 * 86_400;
     /// The interval of a download that has neither an interval nor times of the day.
     pub const EVERY_DEFAULT_S: u32 = 15 * 60;
-    /// The maximum age of a download that sets none.
+    /// The maximum age of a download that sets none. A feed with rare episodes gets this much more than their interval.
     pub const MAX_AGE_DEFAULT_S: u32 = 86_400;
+    /// A feed whose episodes are usually closer together has news, which must not air on the next day.
+    const RARE_EPISODES_S: u32 = 2 * 86_400;
 
     /// The interval in force. `None` if the URL is checked only at times of the day.
     #[must_use]
@@ -94,7 +99,9 @@ impl Download {
     /// The maximum age in force.
     #[must_use]
     pub fn max_age_s(&self) -> u32 {
-        self.max_age_s.unwrap_or(Self::MAX_AGE_DEFAULT_S)
+        let interval_s = Some(self.state.episode_interval_s).filter(|seconds| *seconds >= Self::RARE_EPISODES_S);
+        let default_s = Self::MAX_AGE_DEFAULT_S.saturating_add(interval_s.unwrap_or(0));
+        self.max_age_s.unwrap_or(default_s.min(*Self::MAX_AGE_S.end()))
     }
 
     /// The URL with its placeholders filled in for a local time.

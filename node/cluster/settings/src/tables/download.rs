@@ -35,7 +35,7 @@ settings_table! {
             LongDuration(Download::MAX_AGE_S),
             "How long a file may play after it was published. An older one is skipped",
         )
-        .default("24h")
+        .default("24h, or a day more than the interval of a weekly or monthly feed")
         .usual_unit(HOUR),
         allow_private: Setting::new(
             "allow-private",

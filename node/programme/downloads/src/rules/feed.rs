@@ -13,6 +13,9 @@ use crate::DownloadError;
 
 /// How much of a date an error quotes.
 const QUOTED_CHARS_MAX: usize = 60;
+/// How many intervals between episodes show a feed's rhythm.
+const RECENT_INTERVALS: usize = 5;
+const DAY_S: u64 = 86_400;
 
 /// An entry of a feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,6 +95,18 @@ pub(crate) struct Newest {
     pub(crate) episode: Episode,
     /// Whether an episode was passed over because of its date.
     pub(crate) has_future_episode: bool,
+    /// The usual time between the recent episodes, rounded to whole days.
+    pub(crate) interval_s: u32,
+}
+
+/// The median passes over a bonus episode or a holiday.
+fn usual_interval_s(mut dates_ms: Vec<u64>) -> u32 {
+    dates_ms.sort_unstable();
+    let recent = dates_ms.array_windows().rev().take(RECENT_INTERVALS);
+    let mut intervals_ms = Vec::from_iter(recent.map(|[earlier, later]| later - earlier));
+    intervals_ms.sort_unstable();
+    let median_ms = intervals_ms.get(intervals_ms.len().saturating_sub(1) / 2).copied().unwrap_or(0);
+    u32::try_from((median_ms / 1_000 + DAY_S / 2) / DAY_S * DAY_S).unwrap_or(u32::MAX)
 }
 
 /// Whether a body that begins like this is XML or HTML.
@@ -173,6 +188,7 @@ pub(crate) fn newest(body: &[u8], charset: &str, now_ms: u64) -> Result<Newest, 
     let usual_ms = |episode: &Episode| episode.date.map(|date| date.usual_ms);
     let is_future = |episode: &Episode| episode.date.is_some_and(|date| date.is_future(now_ms));
     let has_future_episode = all.iter().any(is_future);
+    let interval_s = usual_interval_s(all.iter().filter(|it| !is_future(it)).filter_map(usual_ms).collect());
     let mut dates = all.iter().filter_map(usual_ms);
     let ends_ms = dates.next().zip(dates.next_back());
     let unreadable = all.iter().find(|it| it.date.is_none() && !it.unreadable_date.is_empty());
@@ -183,7 +199,7 @@ pub(crate) fn newest(body: &[u8], charset: &str, now_ms: u64) -> Result<Newest, 
     let newer_end = if ends_ms.is_some_and(|(first, last)| first < last) { all.len() - 1 } else { 0 };
     let rank = |at: usize, it: &Episode| (at == newer_end && it.date.is_none(), !is_future(it), usual_ms(it));
     let episode = all.into_iter().enumerate().rev().max_by_key(|(at, it)| rank(*at, it)).map(|(_, it)| it);
-    Ok(Newest { episode: episode.ok_or(DownloadError::NoEpisode)?, has_future_episode })
+    Ok(Newest { episode: episode.ok_or(DownloadError::NoEpisode)?, has_future_episode, interval_s })
 }
 
 #[cfg(test)]

@@ -27,7 +27,6 @@ const HELP = {
   hidden: "Listeners who know its URL can still listen",
   private: "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
-  "max-age": "How long a file may play after it was published. An older one is skipped, so enter 8d for a weekly show",
 };
 
 /**

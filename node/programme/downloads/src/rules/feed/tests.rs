@@ -37,6 +37,18 @@ fn episode_with_next_months_date_hides_no_other() {
 }
 
 #[test]
+fn default_maximum_age_follows_the_rhythm_of_the_feed() {
+    let max_age_days = |days_of_december: &[u32]| {
+        let items = Vec::from_iter(days_of_december.iter().map(|day| item("a", &format!("{day} Dec 2026 09:00 GMT"))));
+        let mut download = autoradio_machine::library::Download::default();
+        download.state.episode_interval_s = newest(rss(&items).as_bytes(), "UTF-8", NOON_MS).unwrap().interval_s;
+        download.max_age_s() / 86_400
+    };
+    let (weekly, with_bonus, weekdays) = (&[29, 22, 15][..], &[1, 8, 15, 16, 22, 29][..], &[14, 11, 10, 9, 8, 7][..]);
+    assert_eq!([weekly, with_bonus, weekdays, &[9, 9, 9], &[9]].map(max_age_days), [8, 8, 1, 1, 1]);
+}
+
+#[test]
 fn feed_whose_order_is_unknown_is_refused() {
     let error = newest(rss(&[item("a", "last week"), item("b", "today")]).as_bytes(), "UTF-8", NOON_MS).unwrap_err();
     assert!(error.to_string().contains("\"last week\""), "{error}");
