@@ -7,8 +7,8 @@ use std::{
 };
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_machine::{Hook, Topic};
-use autoradio_placement::{ClusterView, label::node_label, reports::ledger::Delivery};
+use autoradio_machine::{Catalog, Hook, MountName, Topic};
+use autoradio_placement::{ClusterView, label::node_label, mounts::visibility::is_listed, reports::ledger::Delivery};
 use autoradio_runtime::{backoff::Backoff, connection_limits::LogThrottle};
 use autoradio_text::redact;
 use tokio::{
@@ -59,10 +59,11 @@ pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
             }
             Some(Ok(announced)) => announced,
         };
-        let hooks = ctx.raft.catalog().hooks;
-        let hooks = if hooks.is_empty() || !ctx.view.now().settings.trial { hooks } else { Arc::default() };
+        let catalog = ctx.raft.catalog();
+        let is_active = catalog.hooks.is_empty() || !ctx.view.now().settings.trial;
+        let hooks = if is_active { catalog.hooks.clone() } else { Arc::default() };
         lanes.retain(|(url, _), lane| !lane.queue.is_closed() && hooks.iter().any(|hook| hook.url == *url));
-        for hook in hooks.iter().filter(|hook| subscribes(hook, &announced.event)) {
+        for hook in hooks.iter().filter(|hook| subscribes(&catalog, hook, &announced.event)) {
             let lane = lanes.entry((hook.url.clone(), lane_of(&announced.event))).or_insert_with(|| {
                 let (queue, waiting) = mpsc::channel(LANE_CAPACITY);
                 let poster = ctx.tasks.spawn(post_all(ctx.clone(), client.with_own_lookups(), waiting));
@@ -85,18 +86,28 @@ fn lane_of(event: &Event) -> u8 {
     }
 }
 
-fn subscribes(hook: &Hook, event: &Event) -> bool {
-    hook.event == event.event
-        && hook.mount.as_ref().is_none_or(|it| event.details.mount.as_deref() == Some(it.as_str()))
+/// A URL with placeholders for titles usually belongs to a directory, which publishes them.
+fn covers(catalog: &Catalog, hook: &Hook, mount: Option<&str>) -> bool {
+    match &hook.mount {
+        Some(own) => mount == Some(own.as_str()),
+        None if hook.event == Topic::Title && hook.is_template => {
+            mount.and_then(|name| MountName::parse(name).ok()).is_some_and(|name| is_listed(catalog, &name))
+        }
+        None => true,
+    }
+}
+
+fn subscribes(catalog: &Catalog, hook: &Hook, event: &Event) -> bool {
+    hook.event == event.event && covers(catalog, hook, event.details.mount.as_deref())
 }
 
 async fn post_all(ctx: Context, client: HttpClient, mut waiting: mpsc::Receiver<(u64, Arc<TimedEvent>)>) {
     let throttle = LogThrottle::default();
     while let Some((id, announced)) = waiting.recv().await {
-        let hooks = ctx.raft.catalog().hooks;
-        let Some(hook) = hooks.iter().find(|hook| hook.id == id && subscribes(hook, &announced.event)) else {
-            continue;
+        let find = |catalog: &Catalog| {
+            catalog.hooks.iter().find(|hook| hook.id == id && subscribes(catalog, hook, &announced.event)).cloned()
         };
+        let Some(hook) = &ctx.raft.with_catalog(find) else { continue };
         let began = Instant::now();
         let result = send_with_retries(&client, hook, &announced).await;
         match &result {
@@ -138,7 +149,8 @@ fn record(raft: &RaftHandle, ledger: &SharedLedger, id: u64, error: Option<Strin
 /// Sends a sample event to a webhook once, and records the outcome in the ledger. A title event has the title that is
 /// playing, because a directory publishes it.
 pub async fn test_hook(raft: &RaftHandle, view: &ClusterView, ledger: &SharedLedger, hook: &Hook) {
-    let mount = hook.mount.as_ref().or(view.catalog.origins.keys().chain(view.catalog.mounts.keys()).next());
+    let mut mounts = view.catalog.origins.keys().chain(view.catalog.mounts.keys());
+    let mount = hook.mount.as_ref().or_else(|| mounts.find(|name| covers(&view.catalog, hook, Some(name.as_str()))));
     let mount = mount.filter(|_| !matches!(hook.event, Topic::NodeDown | Topic::NodeUp));
     let playing = || Some(view.log(view.catalog.origins.get(mount?)?.origin.node, mount?)?.title.clone());
     let title = (hook.event == Topic::Title)
@@ -167,4 +179,27 @@ async fn send(client: &HttpClient, hook: &Hook, announced: &TimedEvent) -> Resul
         client.post(&Post { url, content_type: "application/json", body, authorization: None, timeout }).await
     };
     response.and_then(require_success).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::Mount;
+
+    use super::*;
+
+    #[test]
+    fn directory_gets_the_titles_of_an_unlisted_mount_only_by_its_name() {
+        let mut catalog = Catalog::default();
+        for (name, private, hidden) in [("/open", false, false), ("/private", true, false), ("/hidden", false, true)] {
+            catalog.mounts.insert(name.parse().unwrap(), Arc::new(Mount { private, hidden, ..Mount::default() }));
+        }
+        let covered = |is_template, mount: Option<&str>| {
+            let (url, mount) = (String::new(), mount.map(|name| name.parse().unwrap()));
+            let hook = Hook { id: 1, event: Topic::Title, url, is_template, uses_get: true, mount };
+            ["/open", "/private", "/hidden"].map(|name| covers(&catalog, &hook, Some(name)))
+        };
+        assert_eq!(covered(true, None), [true, false, false]);
+        assert_eq!(covered(true, Some("/private")), [false, true, false]);
+        assert_eq!(covered(false, None), [true; 3]);
+    }
 }
