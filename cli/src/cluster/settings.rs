@@ -41,7 +41,7 @@ Settings:
   country-database  path, on each node, of the mmdb file that country rules and statistics use
   acme-eab          KEY_ID:HMAC_KEY for a CA that requires external account binding (a secret)
   timezone          time zone of DJ slots, statistics and reports, such as Europe/Berlin
-  history           whether listener sessions, titles and source sessions are recorded
+  history           whether listener sessions are recorded
   history-retention how long individual sessions are kept, such as 400d or forever
   history-totals-retention
                     how long daily totals are kept
@@ -64,6 +64,8 @@ Settings:
   main-mount        mount that the public page lists first, and that the player plays by default
   insecure-logins   whether console logins and API tokens are accepted over plain HTTP
   public-metrics    whether /metrics and /status.json need no login
+  log-source-addresses
+                    whether the log has the addresses of sources, as fail2ban needs
   trial             whether a restored cluster only reads the archive and the backups, and sends no alerts";
 
 #[derive(Debug, Subcommand)]
@@ -71,7 +73,7 @@ pub(crate) enum ClusterCommand {
     /// Show the cluster-wide settings
     Show,
     /// Change a setting on all nodes; no restart is needed
-    #[command(after_help = CLUSTER_SETTINGS_HELP)]
+    #[command(after_help = CLUSTER_SETTINGS_HELP, arg = crate::base::consent::yes())]
     Set {
         /// The setting's name, as shown by cluster show
         name: String,
@@ -79,6 +81,7 @@ pub(crate) enum ClusterCommand {
         value: String,
     },
     /// Reset a setting to its default
+    #[command(arg = crate::base::consent::yes())]
     Unset {
         /// The setting's name, as shown by cluster show
         name: String,

@@ -1,5 +1,7 @@
 //! The RPCs that list and change cluster settings.
 
+use std::sync::Arc;
+
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     Access, Command, Compare, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest,
@@ -18,6 +20,7 @@ use autoradio_text::redact;
 use tonic::Status;
 
 use super::{
+    consequences,
     context::Context,
     error::{from_raft, from_refusal},
     if_match::IfMatch,
@@ -202,8 +205,14 @@ pub(super) async fn set(
     let permitted = raft.read_as(caller, |machine, who| machine.permit(who, Access::Write(&setting.key(), &[]))).await;
     permitted.map_err(|refusal| from_refusal(&refusal))?;
     check(raft, view_now(context), setting, given, &value).await?;
-    let changed = !has_value(&mounts::current(raft).await?.settings, raft.configured_settings(), setting, &value);
+    let before = mounts::current(raft).await?;
+    let changed = !has_value(&before.settings, raft.configured_settings(), setting, &value);
     let warning = if changed {
+        if consequences::archive::PLACE.contains(&setting) {
+            let mut after = before.clone();
+            Arc::make_mut(&mut after.settings).insert(setting, value.clone());
+            consequences::check(context, caller, before, after).await?;
+        }
         store(context, caller, setting, &value, Some(expected).filter(|it| !it.is_any())).await?
     } else {
         expected.check(&ETag::of_revision(raft.read(|machine| revision(machine, setting))?))?;

@@ -1,10 +1,11 @@
 //! Works out what else a change does before it is saved, and rejects it unless the caller consents.
 //!
-//! The change is applied to a copy of the store, and the two states are compared. The comparisons do no IO, and visit
-//! only what differs and what depends on that.
+//! The change is applied to a copy of the store, and the two states are compared. The comparisons visit only what differs
+//! and what depends on that. Only `archive` does IO.
 
 mod access;
 mod air;
+pub(crate) mod archive;
 mod losses;
 mod music;
 
@@ -159,12 +160,14 @@ pub(crate) async fn between(
 ) -> Result<Consequences, Status> {
     let (visible, clock) = (VisibleMounts::of(&context.raft, asker).await?, clock(context).await);
     let (machine, library) = (context.raft.read(Machine::clone), context.playout.library().clone());
+    let left_behind = Box::pin(archive::consequence(context, &before, &after)).await;
     let compare = move || {
         // A station's operator knows their colleagues.
         let operators =
             |name: &MountName| if visible.is_all() { machine.operators_by_prefix(name) } else { Vec::new() };
         let change = Change { before: &before, after: &after, clock: &clock };
-        shown_to(&visible, library.with_index(|index| change.consequences(index, &operators)))
+        let found = library.with_index(|index| change.consequences(index, &operators));
+        shown_to(&visible, left_behind.into_iter().chain(found).collect())
     };
     compute(compare).await
 }

@@ -160,9 +160,7 @@ impl Shows for AdminService {
         let context = self.for_mount(&asker, &name).await?;
         let (catalog, mount) = (mounts::latest(&context.raft).await, name.clone());
         let settings = request.settings.unwrap_or_default();
-        let settings =
-            with_view(&context, move |_| with_track_id(&catalog, &mount, settings).map_err(failure::invalid));
-        let settings = settings.await??;
+        let settings = compute(move || with_track_id(&catalog, &mount, settings).map_err(failure::invalid)).await??;
         let change = |mount: &Mount, before: &Show, clock: &Clock| {
             check_version(&expected, mount, before)?;
             let show = schedule::apply(mount, before, &settings, &request.clear, clock);

@@ -45,7 +45,7 @@ impl Shared {
         search: impl FnOnce(&Catalog, &mut TrackIndex) -> T + Send + 'static,
     ) -> Result<T, LibraryError> {
         let (catalog, index) = (self.files.ctx.raft.catalog(), self.index.clone());
-        Ok(spawn_blocking(move || index.with(|index| search(&catalog, index))).await.map_err(io::Error::other)?)
+        Ok(spawn_blocking(move || index.search(|index| search(&catalog, index))).await.map_err(io::Error::other)?)
     }
 
     /// The result for a file that its place already has. `None` if it has not, or if that track's audio is lost.
@@ -124,7 +124,7 @@ impl Shared {
         }
         let publication = Publication { content: &content, destination: &destination, new: &new };
         let publish = |write: LibraryWrite, catalog: &Catalog| {
-            let is_current = self.index.with(|index| content.destination(catalog, index, &new)) == destination;
+            let is_current = self.index.search(|index| content.destination(catalog, index, &new)) == destination;
             publication.command(write, catalog).filter(|_| is_current).ok_or(LibraryError::Stopped(CHANGED))
         };
         let changes_bin = !matches!(destination.effect, Effect::Known | Effect::New);

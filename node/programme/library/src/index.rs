@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_files::Locked;
 use autoradio_machine::{
     Catalog, MountName, SharedMap,
     bin::{BinEntry, BinId, Item},
@@ -23,6 +24,20 @@ pub struct TrackIndex {
     /// The same for the bin, without folders.
     bin: SharedMap<BinId, Arc<BinEntry>>,
     bin_entries: OrdSet<(u64, BinId)>,
+}
+
+/// The node's index. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct SharedIndex(Arc<Locked<TrackIndex>>);
+
+impl SharedIndex {
+    /// Searches a copy, because an async worker takes the lock too.
+    pub(crate) fn search<T>(&self, search: impl FnOnce(&mut TrackIndex) -> T) -> T {
+        let mut index = self.0.with(|index| index.clone());
+        let found = search(&mut index);
+        self.0.with(|known| *known = index);
+        found
+    }
 }
 
 fn key(text: &str) -> u64 {

@@ -34,7 +34,7 @@ mod work;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use autoradio_files::{Context, Files, Kind, Locked, Metrics, data::Dataset};
+use autoradio_files::{Bucket, Context, DataError, Files, Kind, Locked, Metrics, data::Dataset};
 
 use autoradio_placement::status::{data_copies::FileCopies, missing_audio::MissingAudio};
 use autoradio_proto::peer::{RecordingReply, RecordingRequest};
@@ -66,7 +66,7 @@ pub struct Library(Arc<Shared>);
 struct Shared {
     files: Arc<Files<Tracks>>,
     cache: Cache,
-    index: Arc<Locked<TrackIndex>>,
+    index: index::SharedIndex,
     /// The complete uploads that are being added, or whose result nobody has collected yet.
     jobs: Locked<BTreeMap<String, upload::Job>>,
     partial_files: PartialFiles,
@@ -89,7 +89,7 @@ impl Library {
         Self(Arc::new(Shared {
             files: Arc::new(Files::new(ctx, metrics)),
             cache: Cache::new(&root),
-            index: Arc::default(),
+            index: index::SharedIndex::default(),
             jobs: Locked::default(),
             partial_files: PartialFiles(root.join("uploads")),
             admission: Semaphore::new(1),
@@ -128,11 +128,12 @@ impl Library {
 
     /// Calls `search` with the index of the tracks. The first search builds it, so call this on a blocking thread.
     pub fn with_index<T>(&self, search: impl FnOnce(&mut TrackIndex) -> T) -> T {
-        // A copy is searched, because an async worker takes the lock too.
-        let mut index = self.0.index.with(|index| index.clone());
-        let found = search(&mut index);
-        self.0.index.with(|known| *known = index);
-        found
+        self.0.index.search(search)
+    }
+
+    /// Returns `None` if the cluster has no archive.
+    pub async fn archive(&self) -> Result<Option<Bucket>, DataError> {
+        self.0.files.archive().await
     }
 
     /// The interface for hand-overs and backups.

@@ -57,7 +57,9 @@ impl Health {
     /// recording while the mount log still holds the unwritten audio.
     pub const WRITE_STALL: Duration = Duration::from_secs(15);
 
-    pub(crate) fn can_store(self) -> bool {
+    /// Whether the disk has room, and accepts writes.
+    #[must_use]
+    pub fn can_store(self) -> bool {
         !self.is_full && !self.has_write_failure && self.writing_since.is_none_or(|it| it.elapsed() < Self::WRITE_STALL)
     }
 }

@@ -268,7 +268,7 @@ impl<P: Hash> Job<P> {
                     result = result.map(|_| false);
                     continue;
                 }
-                match copy(files, &self.group, *stored, part).await {
+                match files.copy(&self.group, *stored, part).await {
                     Ok(()) => held.push(part),
                     Err(error) => result = Err(error),
                 }
@@ -278,11 +278,14 @@ impl<P: Hash> Job<P> {
     }
 }
 
-async fn copy<K: Kind>(files: &Files<K>, group: &Group, from: Stored<K::File>, part: Extent) -> Result<(), DataError> {
-    for (file, data) in files.fetch(group, from, part).await? {
-        if files.health.with(|health| health.can_store()) {
-            files.put(group, file, data).await?;
+impl<K: Kind> Files<K> {
+    /// Copies some units of another holder's file to this node, unless it cannot store them.
+    pub async fn copy(&self, group: &Group, from: Stored<K::File>, part: Extent) -> Result<(), DataError> {
+        for (file, data) in self.fetch(group, from, part).await? {
+            if self.health.with(|health| health.can_store()) {
+                self.put(group, file, data).await?;
+            }
         }
+        Ok(())
     }
-    Ok(())
 }

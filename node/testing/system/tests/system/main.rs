@@ -1,6 +1,7 @@
 //! System tests with real encoders, players and node failures. `scripts/test` runs them as root.
 
 mod alerts;
+mod archived_music;
 mod as_run;
 mod azuracast;
 mod chaos;
