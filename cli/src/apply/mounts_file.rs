@@ -26,7 +26,7 @@ use super::{
 use crate::{base::options::Options, programme::library::parse_folder};
 
 pub(super) const HELP: &str = r#"The keys are the options of the commands that add each item, and the names of the cluster's settings.
-An item's omitted settings are reset to their defaults. Omitted passwords and cluster settings stay.
+An item's omitted settings are reset to their defaults. Omitted restrictions, passwords and cluster settings stay.
 Any text can be { file = "PATH" } or { env = "NAME" }, and a password can be { hash = "HASH" }.
 radioctl export prints such a file.
 

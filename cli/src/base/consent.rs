@@ -78,6 +78,11 @@ impl Session {
         !matches!(self.consent, Consent::Yes | Consent::DryRun)
     }
 
+    /// Whether a person can answer a question that a script is spared.
+    pub(crate) fn can_ask(&self) -> bool {
+        self.consent == Consent::Ask
+    }
+
     /// Fails if the node would make a change in spite of [`Consent::DryRun`].
     pub(crate) async fn check_dry_run(&self) -> Result<(), CliError> {
         self.check_node_is_recent("the dry run").await

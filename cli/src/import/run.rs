@@ -50,11 +50,12 @@ impl Session {
         let plan = Plan::read(&bytes, folder, more, except).map_err(apply::invalid_file(file))?;
         let connection = self.connect(Instant::now() + self.timeout).await?;
         let report = ImportReport { source: "Icecast", dry_run, ..ImportReport::default() };
+        let (existing, settings) = Default::default();
         let mut import =
-            Import { session: self, connection, plan, report, existing: BTreeMap::new(), settings: BTreeMap::new() };
+            Import { session: self, connection, plan, report, existing, settings, leaves_mount_open: false };
         Box::pin(import.run()).await?;
-        let report = import.into_report();
-        let exit = if report.reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
+        let is_whole = import.report.reply.failure.is_empty() && !import.leaves_mount_open;
+        let (report, exit) = (import.into_report(), if is_whole { Exit::Ok } else { Exit::Failed });
         Ok(Outcome { exit, ..self.format_outcome(|| render::imported(&report, self.style), || to_json(&report)) })
     }
 }
@@ -68,6 +69,8 @@ struct Import<'a> {
     existing: BTreeMap<String, MountSettings>,
     /// The cluster settings by name.
     settings: BTreeMap<String, String>,
+    /// Whether one of those mounts is open, although Icecast restricts it.
+    leaves_mount_open: bool,
 }
 
 impl Import<'_> {
@@ -110,7 +113,8 @@ impl Import<'_> {
         self.existing = mounts.into_iter().map(|it| (it.name, it.settings.unwrap_or_default())).collect();
         for PlannedMount { name, settings, remarks, .. } in &mut self.plan.mounts {
             if is_protected(settings) && self.existing.get(name).is_some_and(|existing| !is_protected(existing)) {
-                remarks.notes.push(format!(
+                self.leaves_mount_open = true;
+                remarks.must_change.push(format!(
                     "{name} exists already and is open to everyone, although Icecast restricts it. To import its rules, run radioctl delete-mount {}, and import again.",
                     shell::quote(&*name)
                 ));

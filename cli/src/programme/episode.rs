@@ -3,12 +3,16 @@
 mod audio;
 mod details;
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use autoradio_proto::admin::{
     DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
     ListUploadsReply, ListUploadsRequest, episodes_client::EpisodesClient,
 };
+use autoradio_text::sanitize;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -16,6 +20,7 @@ use self::details::Details;
 use super::{render, show::ShowName};
 use crate::{
     base::{
+        confirm, consent,
         duration::parse_position_ms,
         error::{CliError, Effect},
         session::{Connection, Outcome, Session},
@@ -89,6 +94,7 @@ pub(crate) enum EpisodeCommand {
         undo: bool,
     },
     /// Replace an episode's audio with a file, or give a past broadcast an episode
+    #[command(arg = consent::yes())]
     Replace {
         #[command(flatten)]
         name: EpisodeName,
@@ -109,6 +115,7 @@ pub(crate) enum EpisodeCommand {
     /// List the files that were uploaded for broadcasts
     Uploads(Selection),
     /// Delete the file that was uploaded for a broadcast
+    #[command(arg = consent::yes())]
     DeleteUpload(UploadName),
 }
 
@@ -174,7 +181,7 @@ impl Session {
                     .edit_episode("trim", name, EpisodeEdit { trim_start_ms, trim_end_ms, ..Default::default() })
                     .await
             }
-            EpisodeCommand::Replace { name, file } => self.upload_show_audio(name.parts(), file, true).await,
+            EpisodeCommand::Replace { name, file } => self.replace_episode(name, file).await,
             EpisodeCommand::Withdraw(name) => self.edit_episode("withdraw", name, withdrawal(true)).await,
             EpisodeCommand::Restore(name) => self.edit_episode("restore", name, withdrawal(false)).await,
             EpisodeCommand::Upload { name, file } => self.upload_show_audio(name.parts(), file, false).await,
@@ -187,12 +194,31 @@ impl Session {
             }
             EpisodeCommand::DeleteUpload(name) => {
                 let (what, [mount, show, broadcast]) = (describe("delete-upload", &name.parts()), name.parts());
+                if self.can_ask() {
+                    confirm::ask(what.clone(), "Delete the broadcast's file for good?", false)?;
+                }
                 let request = DeleteUploadRequest { mount, show, broadcast };
                 let call = async |mut client: Episodes| client.delete_upload(request).await;
                 let deleted = self.call(&what, Effect::Changes, call).await?;
                 Ok(self.format_outcome(|| render::upload("Deleted", &deleted), || json!({"deleted": deleted})))
             }
         }
+    }
+
+    async fn replace_episode(&self, name: &EpisodeName, file: &Path) -> Result<Outcome, CliError> {
+        if self.can_ask() {
+            match self.find_episode("replace", name).await {
+                Ok(found) => {
+                    let title = sanitize::line(&found.title);
+                    let question = format!("Replace the audio of {title}? Its present audio is deleted for good.");
+                    confirm::ask(describe("replace", &name.parts()), &question, false)?;
+                }
+                // The broadcast has no episode yet.
+                Err(CliError::Rejected { status, .. }) if status.code() == tonic::Code::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.upload_show_audio(name.parts(), file, true).await
     }
 
     async fn list_episodes(&self, selection: &Selection) -> Result<Outcome, CliError> {

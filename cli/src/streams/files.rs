@@ -10,6 +10,7 @@ use tokio::{fs::File, io::AsyncReadExt, time::Instant};
 
 use super::render;
 use crate::base::{
+    confirm, consent,
     error::{CliError, Effect},
     session::{Admin, Outcome, Session},
 };
@@ -20,8 +21,8 @@ const CHUNK_BYTES: u64 = 256 << 10;
 /// The file commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FileCommand {
-    /// Upload a file for use with --fallback, --intro or --cover file:NAME, replacing any file with the same name
-    #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac")]
+    /// Upload a file for use with --fallback, --intro or --cover file:NAME, or replace one
+    #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac", arg = consent::yes())]
     Put {
         /// MP3, AAC, M4A, Ogg, FLAC, WAV, AIFF, MP4, Matroska, WebM or MPEG-TS, up to 64 MiB; or a PNG, JPEG or WebP cover, up to 2 MiB
         file: PathBuf,
@@ -48,11 +49,16 @@ impl Session {
         match command {
             FileCommand::Put { file, name } => {
                 let default_name = file.file_name().unwrap_or_default().to_string_lossy();
-                self.put_file(file, name.as_deref().unwrap_or(&default_name)).await
+                let name = name.as_deref().unwrap_or(&default_name);
+                if self.can_ask() && self.list_files().await?.iter().any(|it| it.name == name) {
+                    let name = sanitize::line(name);
+                    let question = format!("{name} exists. Replace it for good, wherever it is used?");
+                    confirm::ask(format!("put-file {name}"), &question, false)?;
+                }
+                self.put_file(file, name).await
             }
             FileCommand::List => {
-                let call = async |mut admin: Admin| admin.list_files(ListFilesRequest {}).await;
-                let files = self.call("list-files", Effect::Reads, call).await?.files;
+                let files = self.list_files().await?;
                 let one =
                     |it: &FileInfo| json!({"name": it.name, "bytes": it.bytes, "mounts": it.mounts, "ready": it.ready});
                 let to_json = || json!({"files": files.iter().map(one).collect::<Vec<_>>()});
@@ -64,6 +70,11 @@ impl Session {
                 Ok(self.format_outcome(|| format!("Deleted {}.\n", sanitize::line(name)), || json!({"deleted": name})))
             }
         }
+    }
+
+    async fn list_files(&self) -> Result<Vec<FileInfo>, CliError> {
+        let call = async |mut admin: Admin| admin.list_files(ListFilesRequest {}).await;
+        Ok(self.call("list-files", Effect::Reads, call).await?.files)
     }
 
     /// Uploads a file in chunks. The timeout applies to each chunk separately.

@@ -26,6 +26,7 @@ pub(crate) fn other_rows<S: Settings>(settings: &S, described: &str) -> Vec<(&'s
 fn display(setting: &Setting, object: &Value) -> Option<String> {
     let Some(value) = setting.value_in(object) else { return setting.shown_when_unset.map(Into::into) };
     let text = match setting.kind {
+        Kind::Duration(_) if *value == 0 => return Some("off".into()),
         Kind::Duration(_) => duration::show(Duration::from_millis(value.as_u64()?)),
         Kind::LongDuration(_) => duration::show(Duration::from_secs(value.as_u64()?)),
         Kind::Count(_) => count(value.as_u64()?.try_into().ok()?),
@@ -55,6 +56,7 @@ mod tests {
     fn groups_and_lists_take_one_row_each() {
         let settings = json!({
             "sid": 1000,
+            "silence_after_ms": 0,
             "chain": false,
             "fallback": ["/a", "silence"],
             "relay": {"urls": ["http://a.test", "http://b.test"], "on_demand": true},
@@ -64,6 +66,7 @@ mod tests {
         let rows: Vec<_> = rows.iter().map(|(name, value)| format!("{name}: {value}")).collect();
         for expected in [
             "sid: 1000",
+            "silence-after: off",
             "chain: false",
             "fallback: /a, silence",
             "relay: http://a.test, http://b.test, on demand",

@@ -137,10 +137,7 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let (what, found) = (describe("delete", &name.parts()), self.find_episode("delete", name).await?);
         let title = sanitize::line(&found.title);
-        // The node rejects the deletion of any other episode, and gives the reason.
-        if found.source == "upload" {
-            confirm::ask(what.clone(), &format!("Delete the episode {title} with its audio?{}", purge.warning()), yes)?;
-        }
+        confirm::ask(what.clone(), &format!("Delete the episode {title} with its audio?{}", purge.warning()), yes)?;
         let request = DeleteEpisodeRequest { mount: found.mount, show: found.show_id, episode: found.id };
         let call = async |mut client: Episodes| client.delete_episode(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;

@@ -36,6 +36,7 @@ use super::{
     unreadable,
 };
 use crate::base::{
+    confirm,
     error::{CliError, Effect},
     session::{Admin, Connection, Ops, Outcome, RpcClient, Session},
 };
@@ -91,6 +92,7 @@ pub(super) async fn import(session: &Session, job: Job<'_>) -> Result<Outcome, C
     import.load_record().await?;
     let cluster = Box::pin(Cluster::read(session)).await?;
     import.check_mounts(&cluster)?;
+    import.confirm_moving_in()?;
     let Job { stations, timezone, .. } = &import.job;
     let zone = Zone::choose(&cluster, stations, *timezone, Timestamp::now(), &mut import.notes.borrow_mut());
     let zone = zone.map_err(|reason| CliError::Usage(format!("import: nothing was changed, because {reason}")))?;
@@ -226,6 +228,21 @@ impl Import<'_> {
         self.record.borrow_mut().put(key, entry);
         let is_due = self.record.borrow().unsaved_count() >= ENTRIES_PER_WRITE;
         if is_due { self.save_record().await } else { Ok(()) }
+    }
+
+    /// Someone who only forgets `--standby` would take AzuraCast's DJs off the air.
+    fn confirm_moving_in(&self) -> Result<(), CliError> {
+        let (Job { stations, standby, dry_run, .. }, record) = (&self.job, self.record.borrow());
+        // Only an import with `--standby` writes this setting.
+        let stands_by = |station: &&Station| {
+            record.below(&Scope::Station(station.id).prefix()).any(|(_, entry)| entry.has_setting("silence_after_ms"))
+        };
+        if standby.is_some() || *dry_run || !stations.iter().any(stands_by) {
+            return Ok(());
+        }
+        let question =
+            "Without --standby, the mounts stop relaying AzuraCast and its DJs, and play the playlists. Move in?";
+        confirm::ask("import without --standby".into(), question, !self.session.must_ask())
     }
 
     /// A station's DJs and addresses must not be attached to a mount that serves something else.

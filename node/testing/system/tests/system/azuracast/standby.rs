@@ -88,7 +88,10 @@ fn listeners_have_no_dropout_while_the_upstream_dies_and_returns() {
     player.hear(&cluster, "playout");
     let _upstream = start_upstream(&cluster, folder.path(), "icecast-2.log");
     player.hear(&cluster, "relay");
-    import(&cluster, &station, "b.zip", &[]);
+    let (code, _, error) =
+        cluster.radioctl(1, &["import", &cluster.testbed.folder("backups").join("b.zip").display().to_string()]);
+    assert!(code != 0 && error.contains("--standby") && error.contains("--yes"), "{code} {error}");
+    import(&cluster, &station, "b.zip", &["--yes"]);
     player.hear(&cluster, "playout");
 
     let tones = detect_tones(&player.recording.finish(Encoding::Mp3));
