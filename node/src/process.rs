@@ -352,8 +352,8 @@ fn ignored_options(words: impl Iterator<Item = String>) -> Option<String> {
     let left: Vec<_> = names.filter(|name| !TAKEN.iter().chain(&OWN).any(|known| known == name)).collect();
     (!left.is_empty()).then(|| {
         format!(
-            "the daemon is already running and ignores {}. Set these options in /etc/default/autoradio, then restart \
-            the daemon",
+            "the daemon is already running and ignores {}. Set these options in /etc/autoradio/autoradio.toml, then \
+            restart the daemon",
             left.join(", ")
         )
     })

@@ -138,7 +138,7 @@ export default async function render({ root, signal, every }) {
             icon: "link",
             title: "No domain yet",
             action: button("Choose a domain", choose, { kind: "primary" }),
-            text: "With a domain, listeners use one address that keeps working when a server fails. HTTPS needs a domain too.",
+            text: "With a domain, listeners use one address that keeps working when a server fails.",
           }),
     );
     records.update(domain);

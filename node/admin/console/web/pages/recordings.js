@@ -38,7 +38,7 @@ function nothingStored(mount, { spans, keep_s: keepS, warnings }, showDate) {
         }
       : {
           title: "This mount is not recorded",
-          text: `To record ${mount}, set “Record” in its settings to how long the audio should be kept.`,
+          text: `To record ${mount}, set “Keep recordings for” in its settings.`,
           action:
             canEdit(mount) &&
             linkButton("Open the mount's settings", mountHref(mount, "settings"), { kind: "primary" }),

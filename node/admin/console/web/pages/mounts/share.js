@@ -109,7 +109,7 @@ function scheduleCard(mount) {
 function membersCard({ mount, page }) {
   const makePrivate = async () => {
     const text =
-      "The links and players on this page stop working for new listeners, and the mount leaves the public page. To undo this, turn off “Members only” on the Settings tab.";
+      "Listeners without a signed link are disconnected, the links and players on this page stop working, and the mount leaves the public page. To undo this, turn off “Members only” on the Settings tab.";
     const action = () => api.patch(mountPath(mount.name), { settings: { private: true } });
     if (await confirmDialog({ title: `Make ${streamName(mount)} private?`, text, confirm: "Make private", action }))
       await page.reload();

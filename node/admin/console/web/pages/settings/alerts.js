@@ -131,8 +131,7 @@ export async function alertsTab({ signal, every }) {
   await refresh();
   every(REFRESH_MS, refresh);
   const add = button("Add an alert", () => addAlert(refresh), { kind: "primary", icon: "plus" });
-  const description =
-    "You get one message when trouble lasts, and one when it ends. To notice a silent encoder, also set “Silence after” in the mount's settings.";
+  const description = "You get one message when trouble lasts, and one when it ends.";
   const heartbeat = "If all servers fail, none can send a message. A heartbeat lets an outside monitor notice that.";
   return [
     trouble,
