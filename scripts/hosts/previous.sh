@@ -4,8 +4,8 @@
 readonly LIST_TITLES='radioctl -o csv history /kept.mp3 | grep -oE "Before-.|During|After" | uniq | xargs'
 readonly COUNT_SESSIONS='radioctl -o json stats --mount /kept.mp3 --by mount | grep -m 1 -oP "\"sessions\": *\K[0-9]+"'
 # One line for each stored value, and for the length of each list. A later version may add fields and settings. It also
-# measures the tracks' silences again, and with them their lengths.
-readonly FLATTEN='del(.. | objects | .answered_by, .feed_problems)
+# measures the tracks' silences again, and with them their lengths. previous_check_defaults has the changed defaults.
+readonly FLATTEN='del(.. | objects | .answered_by, .feed_problems, .convert_sources, .expire_s)
     | del((.library, .playlist) | .. | objects | .length_ms, .leading_silence_ms, .trailing_silence_ms)
     | if .mounts then .mounts[].mounts[] |= {name, username, settings} else . end
     | if .settings then .settings |= INDEX(.[].settings[]; .name) | .settings[] |= .value else . end
@@ -24,7 +24,12 @@ part_previous() {
     step "three hosts install $old from the repository that has $new; evidence in $evidence"
     scripts/build-apt-repo file:/srv/autoradio "$PACKAGES/previous" "$WORK/apt"
     together "provision repository && apt-get install autoradio-server=$old && systemctl disable --now icecast2" 1 2 3
-    form_cluster
+    if [[ -n $etcdctl ]]; then
+        follow docs/migrating/etcd.md 'Create a cluster with etcdctl'
+        all_healthy
+    else
+        form_cluster
+    fi
     previous_station
     previous_shows
     previous_audience
@@ -48,10 +53,13 @@ part_previous() {
     long_run 1 "radioctl backup --to $STATION_BACKUP"
     for n in 1 2 3; do previous_compare "$n" "after-host$n"; done
     previous_judge_audience
+    previous_check_defaults
+    previous_check_access
     kill "${background[@]}"
 
     step "a new cluster of $new is restored from the backup of $old"
     together 'systemctl stop autoradio-node.socket autoradio-node && find /var/lib/autoradio -mindepth 1 -delete' 1 2 3
+    together 'rm -f /etc/default/etcd' 1 2 3
     run 2 'systemctl start autoradio-node'
     long_run 2 'radioctl restore --from /mnt/share/before'
     # A new cluster starts with the nightly backup turned off.
@@ -94,9 +102,9 @@ previous_station() {
     run 1 'radioctl playlist create music --folder Music --shuffle'
     run 1 'radioctl playlist create mix --folder Mix --crossfade 1s'
     run 1 'radioctl playlist create ids --folder IDs --jingle-every 2'
-    run 1 'radioctl create-mount /live.mp3 --playlist music,ids --record 2d --title "Radio X"'
+    run 1 'radioctl create-mount /live.mp3 --playlist music,ids --record 2d --title "Radio X" --convert-sources=false'
     run 1 'radioctl create-transcoding-mount /low.mp3 --source /live.mp3 --codec mp3 --bitrate 64'
-    for dj in anna 'bob --priority 10 --slot "Tue 20:00-22:00"'; do
+    for dj in anna 'bob --priority 10 --slot "Tue 20:00-22:00"' 'carl --priority 10'; do
         run 1 "radioctl -o json dj create /live.mp3 $dj" '"password": "([^"]+)"'
         passwords[${dj%% *}]=${BASH_REMATCH[1]}
     done
@@ -226,4 +234,30 @@ previous_judge_audience() {
     soak_save live.mp3 'radioctl recording get /live.mp3 --raw --from 2d'
     for n in 1 2 3; do on "$n" 'journalctl --output=short-unix --unit=autoradio-node.service' >"$evidence/host$n.journal"; done
     /usr/bin/python3 -B scripts/hosts/previous_verdict.py "$evidence" || fail "the evidence is in $evidence"
+}
+
+previous_check_defaults() {
+    closed_to_strangers
+    step "the other new defaults are in force"
+    run 1 'radioctl -o json show-mount /live.mp3' '"convert_sources": true'
+    run 1 'radioctl -o json show list /live.mp3 | grep -c "\"expire_s\": null"' '^2$'
+    run 1 'etcdctl get autoradio/jobs/history/secret --print-value-only | wc -c' '^0$'
+    run 1 'radioctl history /live.mp3 --all' 'insert'
+    as_reader you 'while sleep 1; do ffmpeg -v error -re -f lavfi -i anullsrc -content_type audio/mpeg -f mp3 icecast://source:PASSWORD@host3/kept.mp3; done'
+    await 1 'radioctl check --mount /kept.mp3'
+    run 1 '! etcdctl get --prefix autoradio/origins/ | grep 192.0.2.100'
+    await 1 "$STATUS" '/kept.mp3.*silent'
+    kill -- "-$encoder"
+}
+
+# The records include the logins of an operator and of an API token.
+previous_check_access() {
+    step "root, a DJ and an operator still have access"
+    local n password=${passwords[carl]}
+    for n in 1 2 3; do run "$n" 'etcdctl get autoradio/mounts/live.mp3 --keys-only' live.mp3; done
+    make_sound
+    as_reader you "while sleep 1; do $ENCODER icecast://carl:PASSWORD@host1/live.mp3; done"
+    await 1 'radioctl -o json show-mount /live.mp3' '"dj": "carl"'
+    kill -- "-$encoder"
+    run 3 "AUTORADIO_PASSWORD=${passwords[olga]} radioctl --server 127.0.0.1 --user olga edit-mount /live.mp3 --genre Jazz"
 }
