@@ -18,12 +18,13 @@ use crate::{
 /// The key by which the history recognizes returning listeners.
 const HISTORY_SECRET_KEY: &str = "autoradio/jobs/history/secret";
 /// These settings delete data, write to another cluster's places, or weaken logins, so they need a decision.
-const MANUAL_SETTINGS: [Setting; 7] = [
+const MANUAL_SETTINGS: [Setting; 8] = [
     Setting::HistoryRetention,
     Setting::HistoryTotalsRetention,
     Setting::BinRetention,
     Setting::BackupKeep,
     Setting::Archive,
+    Setting::ArchiveEndpoint,
     Setting::Backup,
     Setting::InsecureLogins,
 ];

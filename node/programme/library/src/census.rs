@@ -1,5 +1,4 @@
-//! Compares the audio that the index refers to with the stored files (invariant 15). Audio that only the archive has
-//! returns to the nodes, unless `library-cache` is set.
+//! Compares the audio that the index refers to with the stored files (invariant 15).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +6,7 @@ use std::{
 };
 
 use autoradio_files::{
-    DataError, File, ObjectFiles, ObjectStore,
+    DataError, ObjectFiles, ObjectStore,
     layout::{Day, Group, day_of},
     rules::copies::Holder,
 };
@@ -35,7 +34,7 @@ const LISTING_TRUSTED: Duration = Duration::from_secs(6 * 3_600);
 const SHORT_LISTING_TRUSTED: Duration = Duration::from_secs(600);
 
 /// The files of one group and one day.
-type Folder = (Group, Day);
+pub(crate) type Folder = (Group, Day);
 
 /// The audio that was not found, and the archive's error if it could not be searched.
 type OutOfReach = (Vec<NeededAudio>, Option<DataError>);
@@ -44,8 +43,6 @@ type OutOfReach = (Vec<NeededAudio>, Option<DataError>);
 struct Listing {
     holders: Vec<(NodeId, u64)>,
     complete: BTreeSet<AudioId>,
-    /// The complete audio that the nodes lack.
-    only_archived: BTreeSet<AudioId>,
     at: Instant,
 }
 
@@ -57,7 +54,7 @@ pub(crate) struct Census {
     pub(crate) bin_bytes: u64,
 }
 
-fn by_folder(needed: &[NeededAudio]) -> BTreeMap<Folder, Vec<NeededAudio>> {
+pub(crate) fn by_folder(needed: &[NeededAudio]) -> BTreeMap<Folder, Vec<NeededAudio>> {
     let mut folders = BTreeMap::<_, Vec<_>>::new();
     for it in needed {
         folders.entry((group_of(it.audio.track), day_of(it.audio.added_ms))).or_default().push(*it);
@@ -97,7 +94,7 @@ impl Shared {
         Ok(needed)
     }
 
-    async fn short_on_reachable_nodes(
+    pub(crate) async fn short_on_reachable_nodes(
         &self,
         needed: &[NeededAudio],
         wanted: usize,
@@ -110,39 +107,6 @@ impl Shared {
             short.extend(self.short_in_folder(&folder, needed, holders.clone(), wanted).await?);
         }
         Ok(short)
-    }
-
-    async fn list_folder(
-        &self,
-        folder: &Folder,
-        needed: &[NeededAudio],
-        holders: Vec<(NodeId, u64)>,
-    ) -> Result<Listing, DataError> {
-        let ids = |all: &[NeededAudio]| BTreeSet::from_iter(all.iter().map(|it| it.audio));
-        let nodes = Vec::from_iter(holders.iter().map(|(node, _)| Holder::Node(*node)));
-        let elsewhere = self.short_in_folder(folder, needed.to_vec(), nodes.clone(), 1).await?;
-        let all = [vec![Holder::Archive], nodes].concat();
-        let missing = ids(&self.short_in_folder(folder, elsewhere.clone(), all, 1).await?);
-        let (complete, only_archived) = (&ids(needed) - &missing, &ids(&elsewhere) - &missing);
-        Ok(Listing { holders, complete, only_archived, at: Instant::now() })
-    }
-
-    /// Copies audio that only the archive has to this node, for about one interval. The repair then spreads it.
-    async fn recall(&self, listings: &mut BTreeMap<Folder, Listing>) -> Result<(), DataError> {
-        let (files, deadline) = (&self.files, Instant::now() + INTERVAL);
-        for ((group, day), listing) in listings.iter_mut().filter(|(_, it)| !it.only_archived.is_empty()) {
-            let stays_local = files.ctx.raft.settings().library_cache_bytes.is_none();
-            if !stays_local || !files.health.with(|health| health.can_store()) || Instant::now() > deadline {
-                break;
-            }
-            for stored in files.list(Holder::Archive, group, *day..=*day).await? {
-                if listing.only_archived.contains(&stored.file.audio) {
-                    files.copy(group, stored, stored.file.extent()).await?;
-                }
-            }
-            listing.only_archived.clear();
-        }
-        Ok(())
     }
 
     /// See [`Library::missing`]. A folder is listed again unless it is unchanged since its entry in `known`. If that
@@ -167,7 +131,14 @@ impl Shared {
             };
             let listing = match known.remove(folder).filter(is_current) {
                 Some(listing) => listing,
-                None => self.list_folder(folder, needed, holders).await?,
+                None => {
+                    let asked = holders.iter().map(|(node, _)| Holder::Node(*node)).chain([Holder::Archive]).collect();
+                    let mut complete = BTreeSet::from_iter(needed.iter().map(|it| it.audio));
+                    for short in self.short_in_folder(folder, needed.clone(), asked, 1).await? {
+                        complete.remove(&short.audio);
+                    }
+                    Listing { holders, complete, at: Instant::now() }
+                }
             };
             missing.extend(needed.iter().filter(|it| !listing.complete.contains(&it.audio)));
             known.insert(folder.clone(), listing);
@@ -268,9 +239,6 @@ pub(crate) async fn run(shared: &Shared) {
                 let is_known = missing.is_empty() || !confirmed.is_empty();
                 shared.census.with(|census| census.missing = is_known.then(|| NeededAudio::count(&confirmed)));
                 suspects = missing.iter().map(|it| it.audio).collect();
-                if let Err(error) = shared.recall(&mut listings).await {
-                    tracing::debug!(%error, "cannot copy tracks from the archive; retrying");
-                }
             }
             Err(error) => tracing::debug!(%error, "cannot compare the library with the stored files; retrying"),
         }

@@ -22,6 +22,7 @@ mod kind;
 pub mod meter;
 mod needed;
 mod publication;
+mod recall;
 mod reread;
 pub mod retention;
 mod separation;
@@ -116,6 +117,11 @@ impl Library {
         self.0.files.ctx.supervisor.supervise("library census", self.clone(), |library, stop| {
             Box::pin(async move {
                 stop.run_until_cancelled(census::run(&library.0)).await;
+            })
+        });
+        self.0.files.ctx.supervisor.supervise("library recall", self.clone(), |library, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(recall::run(&library.0)).await;
             })
         });
     }

@@ -94,6 +94,19 @@ fn with_broadcasts(
     needed
 }
 
+fn covers(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
+    let deleted = catalog.bin.entries.values().filter_map(|entry| match &entry.item {
+        Item::Track { id, track } => track.cover_audio(*id),
+        _ => None,
+    });
+    catalog.library.tracks.iter().filter_map(|(id, track)| track.cover_audio(*id)).chain(deleted)
+}
+
+/// The separate covers of tracks, also in the bin. Each is stored as audio of one block.
+pub(crate) fn separate_covers(catalog: &Catalog) -> Vec<NeededAudio> {
+    covers(catalog).map(|audio| NeededAudio { audio, blocks: 1, used_by: AudioUse::Track }).collect()
+}
+
 /// All audio and separate covers that the index or the bin refers to.
 pub fn referenced_audio(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
     let tracks = catalog.library.tracks.iter().map(|(id, track)| track.audio(*id));
@@ -101,11 +114,6 @@ pub fn referenced_audio(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
         BinId::Track(audio) => Some(*audio),
         BinId::Other(_) => None,
     });
-    let covers = catalog.library.tracks.iter().filter_map(|(id, track)| track.cover_audio(*id));
-    let deleted_covers = catalog.bin.entries.values().filter_map(|entry| match &entry.item {
-        Item::Track { id, track } => track.cover_audio(*id),
-        _ => None,
-    });
     let clips = catalog.library.clips().chain(catalog.bin.episodes().flat_map(|(_, item)| item.episode.clips()));
-    tracks.chain(clips.map(Clip::audio)).chain(deleted).chain(covers).chain(deleted_covers)
+    tracks.chain(clips.map(Clip::audio)).chain(deleted).chain(covers(catalog))
 }

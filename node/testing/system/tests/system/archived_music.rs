@@ -43,8 +43,9 @@ fn archive_is_left_only_with_consent_and_its_tracks_return_without_the_cache() {
     }
     drop(cluster.radioctl_ok(1, &["cluster", "unset", "library-cache"]));
     wait_for("both nodes have the track again", || (holders() == 2).then_some(()));
-    drop(cluster.radioctl_ok(1, &["cluster", "unset", "archive", "--yes"]));
     garage.stop();
+    assert_ne!(cluster.radioctl(1, &["cluster", "unset", "archive"]).0, 0, "an unreachable archive may have audio");
+    drop(cluster.radioctl_ok(1, &["cluster", "unset", "archive", "--yes"]));
     drop(cluster.radioctl_ok(1, &["create-mount", "/a.mp3", "--playlist", "songs"]));
     wait_on_air(&cluster, 1, "/a.mp3");
 }
