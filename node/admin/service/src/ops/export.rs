@@ -9,9 +9,10 @@ use autoradio_machine::{
 };
 use autoradio_placement::mounts::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
-    ApplyMountsRequest, NewListener, PlaylistContent, SettingValue, ShowSettings, WantedAlert, WantedAlerts,
-    WantedAliases, WantedBans, WantedDj, WantedDjs, WantedDnsRecord, WantedDnsRecords, WantedDownload, WantedDownloads,
-    WantedHooks, WantedListeners, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows, WantedUsers,
+    ApplyMountsRequest, DownloadSettings, NewListener, PlaylistContent, SettingValue, ShowSettings, WantedAlert,
+    WantedAlerts, WantedAliases, WantedBans, WantedDj, WantedDjs, WantedDnsRecord, WantedDnsRecords, WantedDownload,
+    WantedDownloads, WantedHooks, WantedListeners, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    WantedUsers,
 };
 use autoradio_settings::Resource;
 
@@ -94,7 +95,9 @@ impl<'a> TrackNames<'a> {
 
 fn download(download: &Download) -> WantedDownload {
     let mount = download.mount.as_ref().map(ToString::to_string).unwrap_or_default();
-    WantedDownload { mount, settings: Some(download.read()) }
+    // The default follows the feed, so the file must not fix its present value.
+    let settings = DownloadSettings { max_age_s: download.max_age_s, ..download.read() };
+    WantedDownload { mount, settings: Some(settings) }
 }
 
 fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount {
