@@ -1,6 +1,9 @@
 //! Merges the parts of an insert's airing, and decides why an airing was cut or missed.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use super::{
     calendar::DAY_MS,
@@ -103,8 +106,10 @@ impl Orders {
     /// The orders without an airing, each with the next time of its playlist or step.
     pub(crate) fn unfulfilled(&self, airings: &[InsertAiring]) -> Vec<(&Order, Option<i64>)> {
         let mut counts = BTreeMap::<_, usize>::new();
-        for Insert { clock, playlist, due_ms, .. } in airings.iter().map(|airing| &airing.insert) {
-            *counts.entry((clock, playlist, *due_ms)).or_default() += 1;
+        // An airing that has started again fulfils only one order.
+        let inserts = airings.iter().map(|airing| &airing.insert);
+        for (key, _) in BTreeSet::from_iter(inserts.map(|it| ((&it.clock, &it.playlist, it.due_ms), it.id))) {
+            *counts.entry(key).or_default() += 1;
         }
         let next_times = self.0.values().skip(1).map(Some).chain([None]);
         let next_due_ms = |order: &Order, next: Option<&Order>| {
