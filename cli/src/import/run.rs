@@ -50,12 +50,11 @@ impl Session {
         let plan = Plan::read(&bytes, folder, more, except).map_err(apply::invalid_file(file))?;
         let connection = self.connect(Instant::now() + self.timeout).await?;
         let report = ImportReport { source: "Icecast", dry_run, ..ImportReport::default() };
-        let (existing, settings) = Default::default();
         let mut import =
-            Import { session: self, connection, plan, report, existing, settings, leaves_mount_open: false };
+            Import { session: self, connection, plan, report, existing: BTreeMap::new(), settings: BTreeMap::new() };
         Box::pin(import.run()).await?;
-        let is_whole = import.report.reply.failure.is_empty() && !import.leaves_mount_open;
-        let (report, exit) = (import.into_report(), if is_whole { Exit::Ok } else { Exit::Failed });
+        let report = import.into_report();
+        let exit = if report.reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
         Ok(Outcome { exit, ..self.format_outcome(|| render::imported(&report, self.style), || to_json(&report)) })
     }
 }
@@ -69,8 +68,6 @@ struct Import<'a> {
     existing: BTreeMap<String, MountSettings>,
     /// The cluster settings by name.
     settings: BTreeMap<String, String>,
-    /// Whether one of those mounts is open, although Icecast restricts it.
-    leaves_mount_open: bool,
 }
 
 impl Import<'_> {
@@ -87,9 +84,10 @@ impl Import<'_> {
                 self.set_directory().await?;
                 self.open_ports().await
             };
-            if let Err(error) = rest.await {
-                self.report.reply.failure = format!("{error}; import again to continue");
-            }
+            self.report.reply.failure = match rest.await {
+                Ok(()) => self.open_mounts().join(" "),
+                Err(error) => format!("{error}; import again to continue"),
+            };
         }
         Ok(())
     }
@@ -111,16 +109,20 @@ impl Import<'_> {
         self.settings = settings.into_iter().map(|it| (it.name, it.value)).collect();
         let mounts = self.wait(Effect::Reads, self.admin().list_mounts(ListMountsRequest {})).await?.mounts;
         self.existing = mounts.into_iter().map(|it| (it.name, it.settings.unwrap_or_default())).collect();
-        for PlannedMount { name, settings, remarks, .. } in &mut self.plan.mounts {
-            if is_protected(settings) && self.existing.get(name).is_some_and(|existing| !is_protected(existing)) {
-                self.leaves_mount_open = true;
-                remarks.must_change.push(format!(
-                    "{name} exists already and is open to everyone, although Icecast restricts it. To import its rules, run radioctl delete-mount {}, and import again.",
-                    shell::quote(&*name)
-                ));
-            }
-        }
         Ok(())
+    }
+
+    /// Names the mounts that Icecast restricts, and that the cluster already has without a restriction.
+    fn open_mounts(&self) -> Vec<String> {
+        let is_open = |name: &String| self.existing.get(name).is_some_and(|existing| !is_protected(existing));
+        let open = self.plan.mounts.iter().filter(|it| is_protected(&it.settings) && is_open(&it.name));
+        let describe = |PlannedMount { name, .. }: &PlannedMount| {
+            format!(
+                "{name} exists already and is open to everyone, although Icecast restricts it. To import its rules, run radioctl delete-mount {}, and import again.",
+                shell::quote(name)
+            )
+        };
+        open.map(describe).collect()
     }
 
     /// Removes the mounts that the cluster would reject from the import. The dry run is repeated, because each run

@@ -233,9 +233,10 @@ impl Import<'_> {
     /// Someone who only forgets `--standby` would take AzuraCast's DJs off the air.
     fn confirm_moving_in(&self) -> Result<(), CliError> {
         let (Job { stations, standby, dry_run, .. }, record) = (&self.job, self.record.borrow());
-        // Only an import with `--standby` writes this setting.
+        // Only an import with `--standby` writes both settings.
+        let is_standby = |entry: &Entry| entry.has_setting("relay") && entry.has_setting("silence_after_ms");
         let stands_by = |station: &&Station| {
-            record.below(&Scope::Station(station.id).prefix()).any(|(_, entry)| entry.has_setting("silence_after_ms"))
+            record.below(&Scope::Station(station.id).prefix()).any(|(_, entry)| is_standby(&entry))
         };
         if standby.is_some() || *dry_run || !stations.iter().any(stands_by) {
             return Ok(());
