@@ -82,7 +82,13 @@ async fn find_pending(context: &Context) -> Vec<Pending> {
         return Vec::new();
     }
     match autoradio_timetable::time_zone(&ctx.raft.settings().zone()).await {
-        Ok(zone) => pending(&catalog, &zone, ctx.guard.time().now_ms),
+        Ok(zone) => {
+            let now_ms = ctx.guard.time().now_ms;
+            tokio::task::spawn_blocking(move || pending(&catalog, &zone, now_ms)).await.unwrap_or_else(|error| {
+                tracing::error!(%error, "cannot find the broadcasts that need an episode; this is a bug");
+                Vec::new()
+            })
+        }
         Err(error) => {
             tracing::debug!(%error, "leaving the episodes to another node");
             Vec::new()

@@ -30,6 +30,9 @@ pub struct Schedule<'a> {
     pub now_ms: u64,
 }
 
+/// Nearly every show has its next broadcast within this time, so a list of shows needs one timetable.
+const SHARED_TIMETABLE_MS: u64 = 8 * 86_400_000;
+
 fn local_text(time: DateTime) -> String {
     time.strftime("%Y-%m-%dT%H:%M").to_string()
 }
@@ -39,15 +42,27 @@ impl Schedule<'_> {
     pub fn shows(&self) -> Vec<ShowInfo> {
         let mut shows: Vec<_> = self.mount.shows.iter().collect();
         shows.sort_by_cached_key(|show| show.name.to_lowercase());
-        shows.into_iter().map(|show| self.show(show)).collect()
+        let week = self.now_ms..self.now_ms + SHARED_TIMETABLE_MS;
+        let airtimes = timetable::timetable(self.mount, self.zone, &week);
+        shows.into_iter().map(|show| self.show_within(show, &week, &airtimes)).collect()
     }
 
     /// Describes a show, except for the problems of its feed.
     pub fn show(&self, show: &Show) -> ShowInfo {
+        self.show_within(show, &(0..0), &[])
+    }
+
+    /// `airtimes` are those during `known`.
+    fn show_within(&self, show: &Show, known: &Range<u64>, airtimes: &[Airtime<'_>]) -> ShowInfo {
         let settings = settings(self.mount, show);
         let changed = show.times.changes.keys().filter_map(|start| timetable::broadcast_at(show, self.zone, *start));
-        let describe =
-            |it: Broadcast<'_>| self.broadcast(&it, &timetable::timetable(self.mount, self.zone, &it.period));
+        let describe = |it: Broadcast<'_>| {
+            if known.contains(&it.period.start) && known.contains(&it.period.end) {
+                self.broadcast(&it, airtimes)
+            } else {
+                self.broadcast(&it, &timetable::timetable(self.mount, self.zone, &it.period))
+            }
+        };
         ShowInfo {
             id: show.id.to_string(),
             mount: self.name.to_string(),

@@ -1,11 +1,15 @@
 //! Finds the broadcasts that need an episode.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use autoradio_library::retention::BUILD_WINDOW_S;
-use autoradio_machine::{Catalog, Mount, MountName, library::BroadcastKey, show::Show};
+use autoradio_machine::{
+    Catalog, MountName,
+    library::{BroadcastKey, Episode},
+    show::Show,
+};
 use autoradio_recording::{EPISODES_KEEP_S, makes_episodes};
-use autoradio_timetable::{Broadcast, timetable};
+use autoradio_timetable::{Airtime, Broadcast, timetable};
 use jiff::tz::TimeZone;
 
 const _: () = assert!(EPISODES_KEEP_S >= BUILD_WINDOW_S, "an episode needs its recording");
@@ -56,19 +60,28 @@ pub(crate) fn pending(catalog: &Catalog, zone: &TimeZone, now_ms: u64) -> Vec<Pe
     let ends_ms = now_ms.saturating_sub(BUILD_WINDOW_S * 1_000)..now_ms.saturating_sub(SETTLE_MS);
     let mut found = Vec::new();
     for (name, mount) in catalog.mounts.iter().filter(|(_, mount)| makes_episodes(mount)) {
+        let mut ended = timetable(mount, zone, &ends_ms);
         let mut seen = BTreeSet::new();
-        for airtime in timetable(mount, zone, &ends_ms).into_iter().filter(|it| it.period.end <= ends_ms.end) {
-            let Broadcast { show, regular_start, .. } = airtime.broadcast;
-            let is_wanted = show.repeat_of().is_none() || show.publishing.is_on();
-            if is_wanted
-                && seen.insert((show.id, regular_start))
-                && catalog.episode(name, show.id, regular_start).is_none()
-            {
-                let parts = parts(catalog, (name, mount), zone, &airtime.broadcast);
-                let key = BroadcastKey { show: show.id, regular_start, mount: catalog.mount_id(name) };
-                if parts.last().is_some_and(|last| ends_ms.contains(&last.end) && last.end > show.times.set_ms) {
-                    found.push(Pending { mount: name.clone(), show: show.clone(), key, parts: limit(parts) });
-                }
+        ended.retain(|Airtime { broadcast: Broadcast { show, regular_start, period, .. }, period: own }| {
+            own.end <= ends_ms.end
+                && period.end > show.times.set_ms
+                && (show.repeat_of().is_none() || show.publishing.is_on())
+                && seen.insert((show.id, *regular_start))
+                && catalog.episode(name, show.id, *regular_start).is_none()
+        });
+        let periods = ended.iter().map(|it| it.broadcast.period.clone());
+        let Some(extent) = periods.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)) else { continue };
+        let airtimes = timetable(mount, zone, &extent);
+        let is_near = |(key, episode): &(&BroadcastKey, &Arc<Episode>)| {
+            overlaps(&episode.aired_ms, &extent) && catalog.owns_broadcast(name, key)
+        };
+        let episodes = catalog.library.episodes.iter().filter(is_near);
+        let episodes = Vec::from_iter(episodes.map(|(key, episode)| (key, &episode.aired_ms)));
+        for Airtime { broadcast, .. } in ended {
+            let (parts, Broadcast { show, regular_start, .. }) = (parts(&airtimes, &episodes, &broadcast), broadcast);
+            let key = BroadcastKey { show: show.id, regular_start, mount: catalog.mount_id(name) };
+            if parts.last().is_some_and(|last| ends_ms.contains(&last.end) && last.end > show.times.set_ms) {
+                found.push(Pending { mount: name.clone(), show: show.clone(), key, parts: limit(parts) });
             }
         }
     }
@@ -76,25 +89,26 @@ pub(crate) fn pending(catalog: &Catalog, zone: &TimeZone, now_ms: u64) -> Vec<Pe
     found
 }
 
-/// The periods in which a broadcast had the mount.
+fn overlaps(a: &Range<u64>, b: &Range<u64>) -> bool {
+    a.start < b.end && a.end > b.start
+}
+
+/// The periods in which a broadcast had the mount. The mount's `airtimes` and `episodes` must cover the broadcast.
 fn parts(
-    catalog: &Catalog,
-    (name, mount): (&MountName, &Mount),
-    zone: &TimeZone,
+    airtimes: &[Airtime<'_>],
+    episodes: &[(&BroadcastKey, &Range<u64>)],
     broadcast: &Broadcast<'_>,
 ) -> Vec<Range<u64>> {
-    let airtimes = timetable(mount, zone, &broadcast.period);
+    let airtimes = &airtimes[airtimes.partition_point(|it| it.period.end <= broadcast.period.start)..];
+    let airtimes = &airtimes[..airtimes.partition_point(|it| it.period.start < broadcast.period.end)];
     let own = airtimes.iter().filter(|it| it.broadcast == *broadcast).map(|it| it.period.clone()).collect();
     // The timetable forgets a show that has been deleted or changed since, but its episode shows the time that it took.
     let is_scheduled = |key: &BroadcastKey| {
         airtimes.iter().any(|it| (it.broadcast.show.id, it.broadcast.regular_start) == (key.show, key.regular_start))
     };
-    let forgotten = catalog.library.episodes.iter().filter(|(key, episode)| {
-        let is_near = episode.aired_ms.start < broadcast.period.end && episode.aired_ms.end > broadcast.period.start;
-        is_near && catalog.owns_broadcast(name, key) && !is_scheduled(key)
-    });
-    forgotten.fold(own, |parts: Vec<Range<u64>>, (_, episode)| {
-        let taken = &episode.aired_ms;
+    let forgotten =
+        episodes.iter().filter(|(key, aired_ms)| overlaps(aired_ms, &broadcast.period) && !is_scheduled(key));
+    forgotten.fold(own, |parts: Vec<Range<u64>>, (_, taken)| {
         let split = |part: Range<u64>| [part.start..part.end.min(taken.start), part.start.max(taken.end)..part.end];
         parts.into_iter().flat_map(split).filter(|part| !part.is_empty()).collect()
     })
