@@ -5,6 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     rc::Rc,
+    sync::Arc,
 };
 
 use autoradio_machine::{
@@ -101,7 +102,8 @@ pub(super) struct Share<'a> {
 pub(super) struct List<'a> {
     pub playlist: &'a Playlist,
     pub members: Vec<(TrackId, &'a Track)>,
-    pub shuffle: OnceCell<Shuffle>,
+    library: &'a Library,
+    shuffle: OnceCell<Arc<Shuffle>>,
     is_programme: OnceCell<bool>,
     /// Whether it lacks a track because that is stale.
     pub has_stale: bool,
@@ -111,6 +113,10 @@ pub(super) struct List<'a> {
 }
 
 impl List<'_> {
+    pub(super) fn shuffle(&self) -> &Shuffle {
+        self.shuffle.get_or_init(|| Shuffle::shared(self.library, self.playlist.seed, &self.members))
+    }
+
     /// Whether most of its time is that of recorded programmes or fetched files, and not that of songs.
     pub(super) fn is_programme(&self) -> bool {
         *self.is_programme.get_or_init(|| {
@@ -215,6 +221,7 @@ impl<'a> Lists<'a> {
         let list = Rc::new(List {
             playlist,
             members,
+            library: self.inputs.library,
             shuffle: OnceCell::new(),
             is_programme: OnceCell::new(),
             has_stale: !past.is_empty(),

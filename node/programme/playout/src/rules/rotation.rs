@@ -46,16 +46,15 @@ pub(super) struct Circumstances<'a, 'b> {
 impl<'a> Circumstances<'a, '_> {
     /// The slot or the show in which a playlist plays now, if it has recorded programmes.
     fn programme_time(&self, list: NamedPlaylist<'a>) -> Option<Range<u64>> {
-        if !self.lists.tracks(list, self.start_ms).is_programme() {
-            return None;
-        }
         let plays_it = |other: NamedPlaylist<'a>| other.0 == list.0 || other.1.clock.contains(list.0);
         let show =
             self.show.filter(|show| show.playlist.as_ref().and_then(|it| self.lists.get(it)).is_some_and(plays_it));
         let of_show = show.map(|show| show.period.start - show.earlier_ms..show.period.end);
         let clocks = self.lists.own.iter().map(|share| share.list).filter(|other| plays_it(*other));
         let mut with_slots = [list].into_iter().chain(clocks).filter(|(_, playlist)| !playlist.slots.is_empty());
-        of_show.or_else(|| with_slots.find_map(|(name, _)| self.lists.period(name, self.start_ms)).cloned())
+        let time = of_show.or_else(|| with_slots.find_map(|(name, _)| self.lists.period(name, self.start_ms)).cloned());
+        // This comes last, because it reads all tracks.
+        time.filter(|_| self.lists.tracks(list, self.start_ms).is_programme())
     }
 
     fn has_inserts(&self) -> bool {

@@ -1,6 +1,11 @@
 //! Orders each pass of a shuffled playlist, so that every artist's songs are spread over the whole pass.
 
-use std::{cell::RefCell, collections::BTreeMap};
+mod recent;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::{Mutex, PoisonError},
+};
 
 use autoradio_machine::library::{Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
@@ -47,22 +52,22 @@ impl Names {
     }
 }
 
-/// The artists and albums of a playlist. It is made once for each plan, because that reads all tags.
+/// The artists and albums of a playlist. Making it reads all tags, so plans share it (`recent.rs`).
 pub(super) struct Shuffle {
     seed: u32,
     /// The number of tracks of each artist and album.
-    counts: BTreeMap<u64, usize>,
+    counts: HashMap<u64, usize>,
     /// Each track's most frequent artist, its id, and its index in the playlist. Sorted.
     by_artist: Vec<(u64, TrackId, usize)>,
-    /// The sort keys and indices of the passes that were needed, in order.
-    passes: RefCell<BTreeMap<u32, Vec<(u64, usize)>>>,
+    /// The sort keys and indices of the passes that were needed last, in order.
+    passes: Mutex<BTreeMap<u32, Vec<(u64, usize)>>>,
     pub length_ms: u64,
 }
 
 impl Shuffle {
-    pub(super) fn new(seed: u32, members: &[(TrackId, &Track)]) -> Self {
-        let (mut artists, mut albums) = (BTreeMap::new(), BTreeMap::new());
-        let (mut counts, mut all_names, mut length_ms) = (BTreeMap::new(), Vec::new(), 0);
+    fn new(seed: u32, members: &[(TrackId, &Track)]) -> Self {
+        let (mut artists, mut albums) = (HashMap::new(), HashMap::new());
+        let (mut counts, mut all_names, mut length_ms) = (HashMap::new(), Vec::new(), 0);
         for (_, track) in members {
             let tags = &track.tags;
             let credited = artists.entry(&tags.artist).or_insert_with(|| hashes(&credits(&tags.artist)));
@@ -80,7 +85,7 @@ impl Shuffle {
             by_artist.push((artist.unwrap_or(id.0), *id, index));
         }
         by_artist.sort_unstable();
-        Self { seed, counts, by_artist, passes: RefCell::default(), length_ms }
+        Self { seed, counts, by_artist, passes: Mutex::default(), length_ms }
     }
 
     /// The number of the playlist's tracks, and of those that have the most frequent of these names.
@@ -90,7 +95,8 @@ impl Shuffle {
 
     /// Up to `count` tracks of this pass and the following one, each with its place and its index.
     pub(super) fn after(&self, place: Place, count: usize) -> Vec<(Place, usize)> {
-        let (mut found, mut passes) = (Vec::new(), self.passes.borrow_mut());
+        let (mut found, mut passes) = (Vec::new(), self.passes.lock().unwrap_or_else(PoisonError::into_inner));
+        passes.retain(|pass, _| pass.abs_diff(place.0) <= 1);
         for pass in [place.0, place.0.saturating_add(1)] {
             if found.len() < count {
                 let order = passes.entry(pass).or_insert_with(|| self.order(pass));

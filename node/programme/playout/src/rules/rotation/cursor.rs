@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::rules::{
     lists::List,
     repeats::{Play, Rules},
-    shuffle::Shuffle,
 };
 
 /// How many tracks of a shuffled order are searched for one that satisfies the repeat rules, and how many that were
@@ -118,7 +117,7 @@ impl Cursor {
     }
 
     fn shuffled(&mut self, list: &List<'_>, plays: &[Play], stretch: usize, awkward_ms: &Range<u64>) -> Option<usize> {
-        let shuffle = list.shuffle.get_or_init(|| Shuffle::new(list.playlist.seed, &list.members));
+        let shuffle = list.shuffle();
         let index_of = |wanted: &TrackId| list.members.iter().position(|(id, _)| id == wanted);
         let mut candidates: Vec<_> = self.deferred.iter().filter_map(index_of).map(|index| (None, index)).collect();
         let mut upcoming = shuffle.after((self.pass, self.key), CANDIDATES_MAX + self.early.len());
