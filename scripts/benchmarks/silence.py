@@ -16,7 +16,7 @@ WRITE_INTERVAL_S = 0.1
 ROUNDS = 3
 WARM_UP_S = 3
 # Noise uses the whole spectrum, so it is the most work for a decoder.
-SIGNAL = "anoisesrc=color=pink:amplitude=0.3:r=48000,asplit[a][b];[b]adelay=7[c];[a][c]amerge"
+SIGNAL = "anoisesrc=color=pink:amplitude=0.3:r=48000,asplit[a][b];[b]adelay=7[c];[a][c]join=channel_layout=stereo"
 CODECS = {
     "MP3": ("audio/mpeg", "-b:a 128k -f mp3"),
     "AAC": ("audio/aac", "-c:a aac -aac_coder fast -b:a 128k -f adts"),
