@@ -3,7 +3,7 @@
 mod recent;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     sync::{Mutex, PoisonError},
 };
 
@@ -56,7 +56,7 @@ impl Names {
 pub(super) struct Shuffle {
     seed: u32,
     /// The number of tracks of each artist and album.
-    counts: HashMap<u64, usize>,
+    counts: BTreeMap<u64, usize>,
     /// Each track's most frequent artist, its id, and its index in the playlist. Sorted.
     by_artist: Vec<(u64, TrackId, usize)>,
     /// The sort keys and indices of the passes that were needed last, in order.
@@ -66,8 +66,8 @@ pub(super) struct Shuffle {
 
 impl Shuffle {
     fn new(seed: u32, members: &[(TrackId, &Track)]) -> Self {
-        let (mut artists, mut albums) = (HashMap::new(), HashMap::new());
-        let (mut counts, mut all_names, mut length_ms) = (HashMap::new(), Vec::new(), 0);
+        let (mut artists, mut albums) = (BTreeMap::new(), BTreeMap::new());
+        let (mut counts, mut all_names, mut length_ms) = (BTreeMap::new(), Vec::new(), 0);
         for (_, track) in members {
             let tags = &track.tags;
             let credited = artists.entry(&tags.artist).or_insert_with(|| hashes(&credits(&tags.artist)));
