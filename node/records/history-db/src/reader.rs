@@ -153,7 +153,7 @@ impl Reader {
         is_complete: bool,
         mut visit: impl FnMut(PlayRow, &str) -> io::Result<()>,
     ) -> Result<Coverage> {
-        let listing = Listing { kinds: |_| true, is_complete, ..Listing::SONGS };
+        let listing = Listing { kinds: |_| true, in_periods: true, is_complete, ..Listing::SONGS };
         self.snapshot(|db| plays::each_with_dj(db, selection, listing, |item, dj| Ok(visit(item, dj)?)))
     }
 

@@ -19,7 +19,7 @@ use crate::{
     rules::{
         airings::Airings,
         as_run::{Item, Owner, Records},
-        calendar::DAY_MS,
+        calendar::{DAY_MS, MINUTE_MS},
         sessions::LOOKBACK_MS,
         spots::InsertAirings,
         stretches::{self, Outages, Part},
@@ -38,13 +38,20 @@ pub(crate) struct Listing {
     /// Whether it includes the song or the insert that is on air at the start of the range.
     pub with_earlier: bool,
     pub with_audience: bool,
+    /// Whether a song or an insert that was interrupted is listed once for each of its periods, so that no items overlap.
+    pub in_periods: bool,
     /// Whether the database has the records of every node.
     pub is_complete: bool,
 }
 
 impl Listing {
-    pub(crate) const SONGS: Self =
-        Self { kinds: |kind| kind == ItemKind::Song, with_earlier: true, with_audience: true, is_complete: false };
+    pub(crate) const SONGS: Self = Self {
+        kinds: |kind| kind == ItemKind::Song,
+        with_earlier: true,
+        with_audience: true,
+        in_periods: false,
+        is_complete: false,
+    };
 }
 
 /// An item without its audience.
@@ -84,9 +91,12 @@ pub(crate) fn each_item(
     // The first time after `from_ms` at which a record can begin.
     let mut resumed_ms = from_ms;
     while resumed_ms < selection.until_ms {
-        let day = Selection { from_ms, until_ms: (resumed_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
+        // The last 24 hours, with the present moment, are one window.
+        let is_last = selection.until_ms - resumed_ms <= DAY_MS + MINUTE_MS;
+        let until_ms = if is_last { selection.until_ms } else { resumed_ms + DAY_MS };
+        let day = Selection { from_ms, until_ms, ..selection.clone() };
         let with_earlier = listing.with_earlier && from_ms == selection.from_ms;
-        let (mut items, until_ms) = read_window(db, &day, with_earlier, &stops_ms)?;
+        let (mut items, until_ms) = read_window(db, &day, Listing { with_earlier, ..listing }, &stops_ms)?;
         // The time without records is an item too, so the next window starts where the items end.
         from_ms = items.iter().map(|item| item.row.end_ms.min(until_ms)).fold(from_ms, i64::max);
         items.retain(|item| (listing.kinds)(item.row.kind));
@@ -106,7 +116,8 @@ pub(crate) fn each_item(
 }
 
 /// Returns the first items of the range, and the time before which all have been returned.
-fn read_window(db: &Connection, range: &Selection, with_earlier: bool, stops_ms: &[i64]) -> Result<(Vec<Logged>, i64)> {
+fn read_window(db: &Connection, range: &Selection, listing: Listing, stops_ms: &[i64]) -> Result<(Vec<Logged>, i64)> {
+    let Listing { with_earlier, in_periods, .. } = listing;
     let from_ms = range.from_ms - if with_earlier { MARGIN_MS } else { LOOKBACK_MS };
     let (scanned, mut mounts) = (Selection { from_ms, ..widened(range) }, BTreeMap::<String, MountRecords>::new());
     let airings = read_sources(db, &scanned, &mut mounts)?;
@@ -126,7 +137,8 @@ fn read_window(db: &Connection, range: &Selection, with_earlier: bool, stops_ms:
         let Some(span) = periods.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)) else { continue };
         let stretches = stretches::stretches(&span, &sources, &notes, stops_ms, Outages::InParts);
         let records = Records { stretches: &stretches, plays: &plays, inserts: &inserts.all };
-        let items = records.items().into_iter().filter_map(|item| within(item, &window, with_earlier));
+        let items = if in_periods { records.periods() } else { records.items() };
+        let items = items.into_iter().filter_map(|item| within(item, &window, with_earlier));
         all.extend(items.map(|item| describe(&mount, &records, item)));
     }
     all.sort_by_key(|item| item.row.start_ms);

@@ -296,7 +296,7 @@ impl Report<'_> {
         let selection = &self.request.selection;
         let mut aired: BTreeMap<String, Aired> = BTreeMap::new();
         let kinds = |kind| !matches!(kind, ItemKind::OffAir | ItemKind::Unknown);
-        let listing = Listing { kinds, with_earlier: false, with_audience: false, is_complete: false };
+        let listing = Listing { kinds, with_earlier: false, with_audience: false, ..Listing::SONGS };
         let summary = self.each_item(listing, |item| {
             let own = aired.entry(item.mount.clone()).or_default();
             own.plays += u64::from(item.kind == ItemKind::Song);

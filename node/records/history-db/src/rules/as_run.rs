@@ -70,6 +70,11 @@ impl Records<'_> {
         items
     }
 
+    /// Like [`Self::items`], with an item for each period.
+    pub(crate) fn periods(&self) -> Vec<Item> {
+        self.pieces().into_iter().map(|(owner, period)| Item { owner, periods: vec![period] }).collect()
+    }
+
     fn claims(&self) -> Vec<Claim> {
         let mut claims = Vec::new();
         for (index, stretch) in self.stretches.iter().enumerate() {

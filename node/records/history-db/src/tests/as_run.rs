@@ -65,7 +65,15 @@ fn interrupted_song_has_neither_the_time_nor_the_listeners_of_the_fallback() {
         listen(2, at(20), 10 * SECOND),
         listen(2, at(60), 5 * SECOND),
     ]);
-    assert_eq!(outline(&node), ["song 0+32 1", "fallback 12+40 2"]);
+    assert_eq!(outline(&node), ["song 0+12 0", "fallback 12+40 2", "song 52+20 1"]);
+    let plays = node.plays(T0, T0 + DAY);
+    assert_eq!((plays.len(), plays[0].length_ms, plays[0].audience.as_ref().unwrap().listeners), (1, 32 * SECOND, 1));
+}
+
+#[test]
+fn last_24_hours_end_with_a_whole_item() {
+    let node = Node::with([session("source", "", T0 + DAY - HOUR, 2 * HOUR)]);
+    assert_eq!(Vec::from_iter(items(&node, T0 + DAY + 1).iter().map(|it| it.length_ms)), [HOUR + 1]);
 }
 
 #[test]
