@@ -227,6 +227,8 @@ fn import(cluster: &Cluster, file: &str) {
     let preview = cluster.json(1, &["import", file, "--dry-run"]);
     assert_eq!(mount_count(), Some(0));
     let mut imported = cluster.json(1, &["import", file]);
+    assert_eq!(imported["changed"], true);
+    imported["changed"] = false.into();
     imported["dry_run"] = true.into();
     assert_eq!((&preview, mount_count()), (&imported, Some(4)));
     let audit = cluster.radioctl_ok(1, &["audit"]);
