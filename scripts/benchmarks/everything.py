@@ -34,6 +34,8 @@ SETTLE_TIMEOUT_S = 60
 # Playout looks for changes once a second, so the work that a write causes can start this late.
 TICK_S = 1.05
 IDLE_TICKS = 5
+# A busier node is still encoding its first segments. Subtracting that load would hide the cost of every call.
+IDLE_SHARE_MAX = 0.2
 SAMPLES_PER_TICK = 10
 # The idle load of one tick varies by about this much, so less late work cannot be seen.
 NOISE_MS = 15
@@ -60,6 +62,10 @@ class Stopwatch:
 
     def __init__(self, pid: int) -> None:
         self.pid = pid
+        deadline = time.monotonic() + SETTLE_TIMEOUT_S
+        while self.share(IDLE_TICKS * TICK_S) > IDLE_SHARE_MAX:
+            if time.monotonic() > deadline:
+                raise CallFailed(f"the idle node still takes over {IDLE_SHARE_MAX:.0%} of a core")
         ticks = [[self.share(TICK_S / SAMPLES_PER_TICK) for _ in range(SAMPLES_PER_TICK)] for _ in range(IDLE_TICKS)]
         # Most calls fall between the node's periodic tasks, but a whole tick includes them.
         self.idle_share = statistics.median(share for tick in ticks for share in tick)
