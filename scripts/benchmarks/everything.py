@@ -197,12 +197,11 @@ def report(usual: Figures, large: Figures, options: Namespace) -> None:
     missed = [call for call in calls if misses_target(call, judged[call])]
     list_calls("the target is missed", missed, usual, large)
 
-    header("the node's CPU time", "calls", "median", "slowest", "target", "calls over the target")
+    header("the node's CPU time", "calls", "median", "slowest")
     for name, kind in KINDS.items():
         if times_ms := [judged[call].cpu_ms for call in calls if call.kind == name]:
             figures = (f"{it:,.0f} ms" for it in (statistics.median(times_ms), max(times_ms)))
-            verdict = (f"{kind.target_ms:,} ms", sum(it.kind == name for it in missed)) if kind.target_ms else ("", "")
-            row(kind.description, len(times_ms), *figures, *verdict)
+            row(kind.description, len(times_ms), *figures)
     print()
     goal(options, not missed, f"every call meets its target ({len(missed)} of {len(calls)} do not)")
 
