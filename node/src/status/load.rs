@@ -30,7 +30,8 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     let (space, deliveries) = (ctx.raft.space(), ctx.http.reporter.ledger.report());
     let (available_bytes, needed_bytes, total_bytes) = (space.available_bytes, space.needed_bytes, space.total_bytes);
     let rtmp_port = ctx.raft.settings().rtmp_port.filter(|port| ctx.http.extra_ports.ports().contains(port));
-    let silent = ctx.http.logs.all().into_iter().filter(|live| live.slot().source().is_some_and(|it| it.is_silent));
+    let logs = ctx.http.logs.all();
+    let silent = logs.iter().filter(|live| live.slot().source().is_some_and(|it| it.is_silent));
     let mut load = Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -81,6 +82,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         mounts,
         claims: ctx.raft.claims().own(),
         dead_air: silent.map(|live| live.name().clone()).collect(),
+        silences: logs.iter().filter_map(|live| live.slot().silence().map(|it| (live.name().clone(), it))).collect(),
         music: ctx.sources.playout.shortfalls(),
         missing_audio: ctx.sources.playout.library().missing_audio(),
         bin_bytes: ctx.sources.playout.library().bin_bytes(),

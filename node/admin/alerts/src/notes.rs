@@ -19,8 +19,7 @@ pub(crate) struct Notes {
 }
 
 fn is_same(known: &MountState, state: &MountState) -> bool {
-    (known.kind, &known.cause, &known.show, known.silent_for_ms.is_some())
-        == (state.kind, &state.cause, &state.show, state.silent_for_ms.is_some())
+    (known.kind, &known.cause, &known.show) == (state.kind, &state.cause, &state.show)
 }
 
 fn note_of(state: &MountState) -> Note {
@@ -70,29 +69,37 @@ impl Notes {
     }
 
     fn update_mount(&mut self, history: &Observer, mount: &MountName, state: &MountState, now_ms: u64) {
+        let mut start_ms = now_ms;
         if let Some((known, record)) = self.mounts.get_mut(mount) {
+            let earlier = std::mem::replace(&mut known.silence, state.silence);
+            let new = state.silence.filter(|it| earlier.is_none_or(|earlier| earlier.start_ms != it.start_ms));
+            // Listeners heard the silence before it was detected. A source that sends nothing has an outage instead.
+            if let Some(silence) = new.filter(|_| known.kind == NoteKind::OnAir) {
+                let note = Note { kind: NoteKind::SilentSource, text: SILENT_SOURCE.into(), ..note_of(state) };
+                let end_ms = silence.end_ms.unwrap_or(now_ms).min(now_ms);
+                history.note(mount, silence.start_ms.min(end_ms), note).set_end(end_ms);
+            }
             if is_same(known, state) {
                 return;
             }
-            record.set_end(now_ms);
-            // Listeners heard the silence before it was detected.
-            if let Some(silent_for_ms) = state.silent_for_ms.filter(|_| known.silent_for_ms.is_none()) {
-                let note = Note { kind: NoteKind::SilentSource, text: SILENT_SOURCE.into(), ..note_of(state) };
-                history.note(mount, now_ms.saturating_sub(silent_for_ms), note).set_end(now_ms);
+            if known.kind == NoteKind::SilentSource {
+                start_ms = state.silence.and_then(|it| it.end_ms).unwrap_or(now_ms).min(now_ms);
             }
+            record.set_end(start_ms);
         }
-        self.mounts.insert(mount.clone(), (state.clone(), history.note(mount, now_ms, note_of(state))));
+        self.mounts.insert(mount.clone(), (state.clone(), history.note(mount, start_ms, note_of(state))));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use autoradio_events::history::Subject;
+    use autoradio_placement::reports::silence::Silence;
 
     use super::*;
 
-    fn state(kind: NoteKind, detail: &str, silent_for_ms: Option<u64>) -> MountState {
-        MountState { kind, cause: "why".into(), detail: Some(detail.into()), show: String::new(), silent_for_ms }
+    fn state(kind: NoteKind, detail: &str, silence: Option<Silence>) -> MountState {
+        MountState { kind, cause: "why".into(), detail: Some(detail.into()), show: String::new(), silence }
     }
 
     /// Returns the kind, the start and the end of each record.
@@ -131,8 +138,28 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_dated_back_to_its_start() {
-        let polls = [(50_000, state(NoteKind::OnAir, "", None)), (50_500, state(NoteKind::OnAir, "", Some(10_000)))];
-        assert_eq!(record(&polls)[0], (NoteKind::SilentSource, 40_500, Some(50_500)));
+    fn silence_has_the_times_that_its_node_reports() {
+        let silence = |end_ms| Some(Silence { start_ms: 20_200, end_ms });
+        let polls = [
+            (50_000, state(NoteKind::OnAir, "", None)),
+            (51_500, state(NoteKind::SilentSource, "", silence(None))),
+            (55_000, state(NoteKind::SilentSource, "", None)),
+            (58_000, state(NoteKind::OnAir, "", silence(Some(56_700)))),
+        ];
+        let expected = [
+            (NoteKind::SilentSource, 20_200, Some(51_500)),
+            (NoteKind::OnAir, 50_000, Some(51_500)),
+            (NoteKind::SilentSource, 51_500, Some(56_700)),
+            (NoteKind::OnAir, 56_700, None),
+        ];
+        assert_eq!(record(&polls), expected);
+    }
+
+    #[test]
+    fn silence_is_noted_if_playlists_replace_it_between_two_polls() {
+        let silence = Some(Silence { start_ms: 20_200, end_ms: Some(50_300) });
+        let polls = [(50_000, None), (51_000, silence), (51_500, silence)];
+        let found = record(&polls.map(|(now_ms, silence)| (now_ms, state(NoteKind::OnAir, "", silence))));
+        assert_eq!(found, [(NoteKind::SilentSource, 20_200, Some(50_300)), (NoteKind::OnAir, 50_000, None)]);
     }
 }

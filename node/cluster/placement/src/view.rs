@@ -20,7 +20,7 @@ use crate::{
         restart::RestartLoad,
     },
     replication::lag::LogPosition,
-    reports::{history::HistoryLoad, ledger::Ledger, listener_keys::ListenerKeys, song::Song},
+    reports::{history::HistoryLoad, ledger::Ledger, listener_keys::ListenerKeys, silence::Silence, song::Song},
     settings::ClusterSettings,
     status::{https::HttpsLoad, playing::ChangeTimes, rejected_sources::RejectedSource},
 };
@@ -255,6 +255,9 @@ pub struct Load {
     /// The mounts whose source on this node has been silent or frozen for longer than the mount allows.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub dead_air: BTreeSet<MountName>,
+    /// The silences that this node has just detected, or that have just ended.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub silences: BTreeMap<MountName, Silence>,
     /// The first few mounts whose music is late on this node, or that it could not take over.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub music: BTreeMap<MountName, crate::failover::music::MusicShortfall>,

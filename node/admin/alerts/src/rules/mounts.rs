@@ -10,6 +10,7 @@ use autoradio_placement::{
     label::node_label,
     nodes::eligibility::{alive_loads, is_alive},
     replication::log_holders::LogHolders,
+    reports::silence::Silence,
     status::playing::{Kind, Playing, playing},
 };
 use autoradio_text::duration::HOUR_MS;
@@ -171,10 +172,10 @@ fn inherit_outages(view: &ClusterView, states: &mut BTreeMap<MountName, MountSta
         };
         let input = inputs(view, name).find(is_out);
         let has_stand_in = view.catalog.origins.get(name).is_some_and(|claim| claim.origin.is_stand_in());
-        let silent_for_ms = inputs(view, name).find_map(|input| states.get(input)?.silent_for_ms);
+        let silence = inputs(view, name).find_map(|input| states.get(input)?.silence);
         let Some(state) = states.get_mut(name) else { continue };
         // Its listeners have heard the input's silence, even if playlists cover that by now.
-        state.silent_for_ms = state.silent_for_ms.or(silent_for_ms.filter(|_| !has_stand_in));
+        state.silence = state.silence.or(silence.filter(|_| !has_stand_in));
         let Some(input) = input else { continue };
         state.kind = match state.kind {
             NoteKind::Idle => NoteKind::Outage,
@@ -238,13 +239,12 @@ impl Observed<'_> {
             // The station's staff read this, and know neither word.
             None => self.playing.reason.replace("node", "server").replace("playout", "playlist"),
         };
-        let is_silent = kind == NoteKind::SilentSource || is_covered;
         MountState {
             kind,
             cause,
             detail: self.playing.detail.clone(),
             show: self.airtime.as_ref().map(|airtime| airtime.broadcast.show.name.clone()).unwrap_or_default(),
-            silent_for_ms: self.mount.silence_rule().filter(|_| is_silent).map(|rule| rule.after_ms.into()),
+            silence: Silence::reported(view, self.name),
         }
     }
 

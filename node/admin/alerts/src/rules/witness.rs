@@ -13,6 +13,7 @@ use autoradio_placement::{
     reports::{
         history::HistoryRole,
         ledger::{Ledger, Stage},
+        silence::Silence,
     },
 };
 
@@ -36,8 +37,8 @@ pub(crate) struct MountState {
     /// The error behind the cause. It may differ with each retry, so a change of it begins no new note.
     pub(crate) detail: Option<String>,
     pub(crate) show: String,
-    /// Set while the source is silent: how long the silence had lasted when it was detected.
-    pub(crate) silent_for_ms: Option<u64>,
+    /// The source's silence, while its node reports it.
+    pub(crate) silence: Option<Silence>,
 }
 
 /// An open incident, on one timeline or on all.

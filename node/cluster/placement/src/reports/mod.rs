@@ -4,4 +4,5 @@ pub mod history;
 pub mod ledger;
 pub mod listener_keys;
 pub mod load_change;
+pub mod silence;
 pub mod song;

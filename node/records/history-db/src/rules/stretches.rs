@@ -9,6 +9,8 @@ use crate::{
 
 /// A gap of up to this length is a hand-over between sources. The players' buffers cover it.
 const HAND_OVER_MS_MAX: i64 = 2_000;
+/// A shorter gap is within the error with which two nodes date the same frames.
+const GAP_MS_MIN: i64 = 500;
 /// A mount's playlists, relay or transcoder may need this long to start, which is no outage.
 pub(crate) const START_UP_MS: i64 = 10_000;
 /// Witnesses notice a loss of audio within this time after the last record of its source.
@@ -220,7 +222,7 @@ fn is_unnoticeable(before: OnAir, outage: &Stretch, is_audible: bool, after: OnA
         (OnAir::Idle, OnAir::Playlist | OnAir::Relay | OnAir::Transcoder) => length_ms <= START_UP_MS,
         // The witnesses note the start and the end of a show a moment later than its source.
         (OnAir::Idle, _) | (_, OnAir::Idle) => length_ms <= NOTE_LAG_MS,
-        _ => !is_audible && length_ms <= HAND_OVER_MS_MAX,
+        _ => length_ms < GAP_MS_MIN || (!is_audible && length_ms <= HAND_OVER_MS_MAX),
     }
 }
 

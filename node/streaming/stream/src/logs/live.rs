@@ -25,6 +25,7 @@ use super::{LatencyProfile, awake_clock::AwakeClock};
 
 mod copying;
 mod feeds;
+mod last_silence;
 mod playout;
 mod saved;
 mod source_slot;

@@ -74,11 +74,16 @@ impl SourceHealth {
     }
 
     /// Whether the source has been silent or frozen for longer than the mount allows.
-    pub(super) fn is_silent(&self) -> bool {
+    fn is_silent(&self) -> bool {
         matches!(self.fault, Some((Fault::Silent | Fault::Frozen, _)))
     }
 
-    /// Whether other audio must replace the source for that reason.
+    /// The length of that silence, for a source that has sent nothing for `idle`.
+    pub(super) fn silence(&self, idle: Duration) -> Option<Duration> {
+        self.is_silent().then(|| self.reading.as_ref().map_or(idle, |silent| *silent + idle))
+    }
+
+    /// Whether other audio must replace the source because of its silence.
     pub(super) fn is_dead_air(&self) -> bool {
         self.is_silent() && self.rule.is_some_and(|rule| rule.replaces)
     }

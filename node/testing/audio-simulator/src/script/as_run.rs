@@ -5,14 +5,16 @@ use std::ops::Range;
 use anyhow::Context;
 use serde_json::Value;
 
-use super::{Difference, Script, TOLERANCE_MS};
+use super::{Difference, Event, Script, TOLERANCE_MS};
 use crate::{
     station::recorder::{Block, JOINT_BLOCKS_MAX, SILENT_PEAK, Sound},
     week::START_WALL_MS,
 };
 
-/// The nodes learn of the end of a silence from load reports, so it is logged up to this much later.
-const SILENCE_NOTE_LAG_MS: u64 = 2_000;
+/// A node that loses power has not stored what it observed in this time.
+const UNSTORED_MS: u64 = 5_000;
+/// A listener's audio begins up to this long before it connects.
+const BURST_MS: u64 = 6_000;
 
 /// The output of radioctl.
 pub(crate) struct Reports {
@@ -51,26 +53,34 @@ impl<'a> Item<'a> {
         let is_near = self.period.start < block.end_ms() + TOLERANCE_MS && block.at_ms < self.period.end + TOLERANCE_MS;
         let is_track =
             |hz: u64| script.tracks.iter().any(|it| u64::from(it.tone_hz) == hz && self.text.ends_with(it.title()));
-        let is_noted_late = self.kind == "silence" && self.period.end.abs_diff(block.at_ms) <= SILENCE_NOTE_LAG_MS;
-        is_noted_late
-            || is_near
-                && match block.sound {
-                    Sound::Tone(hz) => matches!(self.kind, "song" | "insert") && is_track(hz),
-                    Sound::Source(letter) if block.peak >= SILENT_PEAK => {
-                        self.kind == "untitled" || self.text.starts_with(letter)
-                    }
-                    Sound::Source(_) | Sound::Silence => self.kind == "silence",
+        is_near
+            && match block.sound {
+                Sound::Tone(hz) => matches!(self.kind, "song" | "insert") && is_track(hz),
+                Sound::Source(letter) if block.peak >= SILENT_PEAK => {
+                    self.kind == "untitled" || self.text.starts_with(letter)
                 }
+                Sound::Source(_) | Sound::Silence => self.kind == "silence",
+            }
     }
 
     /// The listeners whose audio overlaps the item by more than `margin_ms`, which may be negative.
-    fn audience(&self, listeners: &[Vec<Block>], margin_ms: i64) -> usize {
-        let received = listeners.iter().filter_map(|blocks| Some(blocks.first()?.at_ms..blocks.last()?.end_ms()));
+    fn audience(&self, received: &[Range<u64>], margin_ms: i64) -> usize {
         received
+            .iter()
             .filter(|it| {
                 it.end.min(self.period.end).cast_signed() - it.start.max(self.period.start).cast_signed() > margin_ms
             })
             .count()
+    }
+}
+
+/// The part of a listener's audio that its node has certainly stored.
+fn stored(script: &Script, received: &Range<u64>) -> Option<Range<u64>> {
+    let cuts = script.events.iter().filter(|(_, event)| *event == Event::CutPowerOfPlayingNode);
+    match cuts.map(|(second, _)| second * 1_000).find(|cut_ms| cut_ms.abs_diff(received.end) <= UNSTORED_MS) {
+        Some(cut_ms) if received.start + BURST_MS + UNSTORED_MS > cut_ms => None,
+        Some(cut_ms) => Some(received.start..cut_ms - UNSTORED_MS),
+        None => Some(received.clone()),
     }
 }
 
@@ -88,11 +98,14 @@ impl Reports {
             }
         }
         let margin_ms = TOLERANCE_MS.cast_signed();
+        let received =
+            Vec::from_iter(listeners.iter().filter_map(|blocks| Some(blocks.first()?.at_ms..blocks.last()?.end_ms())));
+        let stored = Vec::from_iter(received.iter().filter_map(|period| stored(script, period)));
         for item in &items {
             // An interrupted song was not on air for all of its period.
             let is_whole = item.length_s + 1.0 > (item.period.end - item.period.start) as f64 / 1e3;
             let possible =
-                if is_whole { item.audience(listeners, margin_ms) } else { 0 }..=item.audience(listeners, -margin_ms);
+                if is_whole { item.audience(&stored, margin_ms) } else { 0 }..=item.audience(&received, -margin_ms);
             if !possible.contains(&item.listeners) {
                 found.push((item.period.start, format!("{possible:?} listeners received {item:?}")));
             }

@@ -10,6 +10,7 @@ use std::{
 };
 
 use autoradio_description::StreamDescription;
+use autoradio_placement::reports::silence::Silence;
 use autoradio_text::Title;
 use tokio::{
     sync::{mpsc, watch},
@@ -18,7 +19,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::Mutex;
 
-use super::{AwakeClock, LiveMount, UNPOISONED};
+use super::{AwakeClock, LiveMount, UNPOISONED, last_silence::LastSilence};
 
 /// How long before a source connects its first title may arrive. Encoders send it while they connect, and automation
 /// software sends it even earlier.
@@ -70,6 +71,7 @@ struct Source {
     epoch: u64,
     /// When the source last sent data, on the mount's clock that excludes pauses of this process.
     last_byte: Duration,
+    acquired: Duration,
     epoch_began: Duration,
     is_silent: bool,
     is_dead_air: bool,
@@ -104,6 +106,8 @@ struct Waiter {
 pub struct SourceSlot {
     clock: AwakeClock,
     source: Mutex<Option<Source>>,
+    /// Outlives its source, which playlists replace as soon as the silence is detected.
+    last_silence: Mutex<Option<LastSilence>>,
     changed: watch::Sender<()>,
     codec: Mutex<StreamDescription>,
     file: Mutex<String>,
@@ -124,6 +128,18 @@ impl SourceSlot {
         let now = self.clock.now();
         let source = self.source.lock().expect(UNPOISONED);
         source.as_ref().map(|source| source.state(now))
+    }
+
+    /// The latest silence of a source on this node, if it has just been detected or has just ended.
+    pub fn silence(&self) -> Option<Silence> {
+        let last = *self.last_silence.lock().expect(UNPOISONED);
+        last?.report(self.clock.total())
+    }
+
+    fn end_silence(&self) {
+        if let Some(last) = &mut *self.last_silence.lock().expect(UNPOISONED) {
+            last.end(self.clock.total());
+        }
     }
 
     /// Returns a receiver that is notified when the slot becomes free, and when its source gets an epoch.
@@ -257,6 +273,7 @@ impl SourceHandle {
         *source = Some(Source {
             epoch: 0,
             last_byte: now,
+            acquired: now,
             epoch_began: now,
             is_silent: false,
             is_dead_air: false,
@@ -289,9 +306,22 @@ impl SourceHandle {
         self.change(|s| s.last_byte = now);
     }
 
-    /// Records whether the audio has been silent for longer than the mount's `--silence-after`.
-    pub fn set_silent(&self, is_silent: bool, is_dead_air: bool) {
-        self.change(|s| (s.is_silent, s.is_dead_air) = (is_silent, is_dead_air));
+    /// Records the length of a silence that has reached the mount's `--silence-after`. Its newest audio is on air at the
+    /// cluster time `now_ms`.
+    pub fn set_silence(&self, length: Option<Duration>, is_dead_air: bool, now_ms: u64) {
+        let slot = &self.live.slot;
+        self.change(|source| {
+            source.is_dead_air = is_dead_air;
+            match (std::mem::replace(&mut source.is_silent, length.is_some()), length) {
+                (false, Some(length)) => {
+                    let on_air = length.min(slot.clock.now().saturating_sub(source.acquired));
+                    let silence = LastSilence::new(on_air, now_ms, slot.clock.total());
+                    *slot.last_silence.lock().expect(UNPOISONED) = Some(silence);
+                }
+                (true, None) => slot.end_silence(),
+                _ => {}
+            }
+        });
     }
 
     /// Records the audio format that the parser detected.
@@ -308,6 +338,7 @@ impl SourceHandle {
 impl Drop for SourceHandle {
     fn drop(&mut self) {
         self.set_file(String::new());
+        self.live.slot.end_silence();
         let _former = self.live.slot.source.lock().expect(UNPOISONED).take();
         self.live.slot.changed.send_replace(());
     }

@@ -173,15 +173,17 @@ impl Pump {
 
     /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
     fn apply_settings(&mut self, catalog: &Catalog) {
-        self.health.check(catalog, self.intake.idle(self.now()), self.schedule.is_early());
+        let (idle, now_ms) = (self.intake.idle(self.now()), self.ctx().clock.now_ms());
+        self.health.check(catalog, idle, self.schedule.is_early());
+        // The audio is measured when it arrives, and a relay of HLS has seconds of it queued.
+        let airs_ms = now_ms.saturating_add_signed(self.output.regulator().queued_us() / 1_000);
         if let Some(writer) = self.output.writer() {
-            writer.handle().set_silent(self.health.is_silent(), self.health.is_dead_air());
+            writer.handle().set_silence(self.health.silence(idle), self.health.is_dead_air(), airs_ms);
         }
         let is_silent = self.awaited_sound().is_some_and(|silence| silence >= OPENING_SILENCE_MAX);
         if let Some(standby) = &mut self.standby {
             standby.set_silent(is_silent);
         }
-        let now_ms = self.ctx().clock.now_ms();
         let mount = catalog.mounts.get(self.live.name()).filter(|_| self.origin.rules().stays_connected);
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
             (self.origin.priority, self.control.priority) = (priority, priority);
