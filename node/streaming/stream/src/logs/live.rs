@@ -10,12 +10,12 @@ use std::{
 
 use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_media::{
-    EpochSource, EpochStart, Format, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer,
+    EpochKind, EpochSource, EpochStart, Format, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer,
     buffer_size::is_high_rate,
     hls::SegmentMark,
     playout::{ListenerClock, PlayerBuffer, TOLERANCE_US, micros},
 };
-use autoradio_placement::{ClusterView, MountLoad, replication::lag};
+use autoradio_placement::{ClusterView, MountLoad, failover::epoch, replication::lag};
 use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -70,6 +70,16 @@ pub struct LiveMount {
     playout: Playout,
     copying: CopyStatus,
     feeds: Feeds,
+}
+
+/// How long a fallback keeps the title of the encoder that it replaces. After that, the song has ended.
+const INTERRUPTED_TITLE_MAX_S: u64 = 300;
+
+/// Whether the log ends with a fallback that began too long before the epoch `next`.
+fn has_title_expired(log: &MountLog, next: u64) -> bool {
+    // The epoch of inserted silence follows its predecessor's number, not the clock.
+    let fallback = log.newest_epoch().filter(|it| it.source.is_fallback() && it.source.kind != EpochKind::Silence);
+    fallback.is_some_and(|start| next > epoch::later(start.epoch, INTERRUPTED_TITLE_MAX_S))
 }
 
 impl LiveMount {
@@ -142,6 +152,14 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).begin_epoch(start)
     }
 
+    /// The title that must precede the audio of `source` in `epoch`, as in [`MountLog::opening_title`].
+    pub(crate) fn opening_title(&self, epoch: u64, source: &EpochSource) -> Option<Title> {
+        self.with_log(|log| {
+            let title = log.opening_title(source)?;
+            Some(if has_title_expired(log, epoch) { Title::default() } else { title })
+        })
+    }
+
     /// Begins an epoch with this node as origin, and rejects frames of older epochs from now on. The returned splicer
     /// rewrites the source's frames so that they continue the stream. If `is_merge` is set, the epoch needs no
     /// preceding frame, so it can follow any earlier log.
@@ -149,7 +167,8 @@ impl LiveMount {
     pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, source: EpochSource, is_merge: bool) -> Splicer {
         let mut log = self.log.write().expect(UNPOISONED);
         let splicer = Splicer::new(epoch, content_type, &log);
-        let start = log.next_epoch(epoch, content_type, source, is_merge);
+        let mut start = log.next_epoch(epoch, content_type, source, is_merge);
+        start.interrupted.take_if(|_| has_title_expired(&log, epoch));
         if let Err(error) = log.begin_epoch(start) {
             // Frames of a newer claim have already arrived. The writer stops when it next checks its claim.
             tracing::debug!(mount = %self.name, %error, "the new epoch is already superseded");

@@ -194,7 +194,8 @@ impl Writer {
     }
 
     fn begin_epoch(&mut self, source: EpochSource, is_merge: bool) -> Splicer {
-        let (opening, logged) = self.live.with_log(|log| (log.opening_title(&source), log.title()));
+        let (opening, logged) =
+            (self.live.opening_title(self.held.epoch, &source), self.live.with_log(MountLog::title));
         self.is_title_due |= is_merge || opening.is_some();
         self.title = self.title.take().or(opening).or(logged);
         self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type, source, is_merge)

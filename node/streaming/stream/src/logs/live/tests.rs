@@ -165,3 +165,22 @@ fn fence_remains_only_while_this_node_is_the_origin() {
     live.remove_unused_fence();
     assert_eq!(live.with_log(MountLog::fenced_below), 7);
 }
+
+#[test]
+fn encoder_gets_its_title_back_only_after_a_short_fallback() {
+    let source = |kind, encoder| EpochSource { kind, node: Some(1), encoder, ..EpochSource::default() };
+    let (encoder, playout) = (source(EpochKind::Source, 1), source(EpochKind::Playout, 2));
+    for (fallbacks_s, return_s, expected) in [(&[10][..], 300, "Own"), (&[10], 320, ""), (&[10, 900], 910, "")] {
+        let live = LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default());
+        let play = |second: u64, source: &EpochSource| {
+            let epoch = epoch::later(1, second);
+            let _splicer = live.begin_own_epoch(epoch, "audio/mpeg", source.clone(), false);
+            let data = Bytes::from(Title::from("Own").encoded().to_owned());
+            let title = Frame { kind: FrameKind::Title, duration_us: 0, data, ..frame(epoch, 0) };
+            live.append(vec![title, frame(epoch, 1)], None).unwrap();
+        };
+        play(0, &encoder);
+        fallbacks_s.iter().for_each(|second| play(*second, &playout));
+        assert_eq!(live.opening_title(epoch::later(1, return_s), &encoder).unwrap().text(), expected);
+    }
+}
