@@ -9,6 +9,7 @@ use rusqlite::Connection;
 
 use super::{
     audiences::{AudienceReader, Heard},
+    neighbours::Neighbours,
     plays::{MARGIN_MS, widened},
 };
 use crate::{
@@ -90,13 +91,18 @@ pub(crate) fn each_item(
     let (mut from_ms, mut reader) = (selection.from_ms, AudienceReader::default());
     // The first time after `from_ms` at which a record can begin.
     let mut resumed_ms = from_ms;
+    let neighbours = match selection.mount.as_ref().filter(|_| listing.in_periods) {
+        Some(mount) => [Neighbours::read(db, mount, selection)?, Neighbours::read(db, &notes_log(mount), selection)?],
+        None => Default::default(),
+    };
     while resumed_ms < selection.until_ms {
         // The last 24 hours, with the present moment, are one window.
         let is_last = selection.until_ms - resumed_ms <= DAY_MS + MINUTE_MS;
         let until_ms = if is_last { selection.until_ms } else { resumed_ms + DAY_MS };
         let day = Selection { from_ms, until_ms, ..selection.clone() };
         let with_earlier = listing.with_earlier && from_ms == selection.from_ms;
-        let (mut items, until_ms) = read_window(db, &day, Listing { with_earlier, ..listing }, &stops_ms)?;
+        let bordering = neighbours.each_ref().map(|it| it.of_window(&day, selection));
+        let (mut items, until_ms) = read_window(db, &day, bordering, Listing { with_earlier, ..listing }, &stops_ms)?;
         // The time without records is an item too, so the next window starts where the items end.
         from_ms = items.iter().map(|item| item.row.end_ms.min(until_ms)).fold(from_ms, i64::max);
         items.retain(|item| (listing.kinds)(item.row.kind));
@@ -111,16 +117,30 @@ pub(crate) fn each_item(
         let firsts =
             [scan::first_ms(db, Kind::Play, until_ms - 1)?, scan::first_ms(db, Kind::Source, until_ms - MARGIN_MS)?];
         resumed_ms = firsts.into_iter().flatten().min().map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
+        if neighbours.iter().any(Neighbours::has_later) {
+            resumed_ms = resumed_ms.min(until_ms.max(selection.until_ms - 1));
+        }
     }
     Ok(Coverage { expired_before_ms: unrecorded.end_within(selection.from_ms, selection.until_ms) })
 }
 
 /// Returns the first items of the range, and the time before which all have been returned.
-fn read_window(db: &Connection, range: &Selection, listing: Listing, stops_ms: &[i64]) -> Result<(Vec<Logged>, i64)> {
+fn read_window(
+    db: &Connection,
+    range: &Selection,
+    [sessions, notes]: [Neighbours; 2],
+    listing: Listing,
+    stops_ms: &[i64],
+) -> Result<(Vec<Logged>, i64)> {
     let Listing { with_earlier, in_periods, .. } = listing;
     let from_ms = range.from_ms - if with_earlier { MARGIN_MS } else { LOOKBACK_MS };
     let (scanned, mut mounts) = (Selection { from_ms, ..widened(range) }, BTreeMap::<String, MountRecords>::new());
     let airings = read_sources(db, &scanned, &mut mounts)?;
+    if let Some(mount) = &range.mount {
+        let own = mounts.entry(mount.clone()).or_default();
+        sessions.add_to(&mut own.sources);
+        notes.add_to(&mut own.notes);
+    }
     let (plays, until_ms) = read_plays(db, range, &scanned, &airings)?;
     let last_ms = plays.iter().map(|play| play.end_ms).fold(until_ms, i64::max).min(scanned.until_ms);
     for play in plays {
@@ -132,7 +152,9 @@ fn read_window(db: &Connection, range: &Selection, listing: Listing, stops_ms: &
     })?;
     let (window, mut all) = (range.from_ms..until_ms, Vec::new());
     for (mount, MountRecords { sources, notes, plays, inserts }) in mounts {
-        let periods = sources.iter().chain(&notes).map(|(period, _)| period.clone());
+        // A deletion's note only marks a moment.
+        let lasting = notes.iter().filter(|(_, note)| note.kind != "deleted");
+        let periods = sources.iter().chain(lasting).map(|(period, _)| period.clone());
         let periods = periods.chain(plays.iter().map(|play| play.start_ms..play.end_ms));
         let Some(span) = periods.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)) else { continue };
         let stretches = stretches::stretches(&span, &sources, &notes, stops_ms, Outages::InParts);

@@ -6,6 +6,7 @@ pub(crate) mod day_log;
 pub(crate) mod episodes;
 pub(crate) mod export;
 mod listening;
+mod neighbours;
 pub(crate) mod plays;
 pub(crate) mod reports;
 pub(crate) mod rollup;

@@ -27,6 +27,10 @@ pub(crate) trait Subject {
 
     /// Whether two adjacent parts are the same play or session.
     fn is_same(&self, other: &Self) -> bool;
+    /// Whether it has an id of its own.
+    fn is_identified(&self) -> bool {
+        false
+    }
     /// Takes over the details that a later part adds.
     fn absorb(&mut self, _later: &Self) {}
 }
@@ -56,6 +60,10 @@ impl Subject for Play {
         let other_recording = !own.isrc.is_empty() && !other.isrc.is_empty() && own.isrc != other.isrc;
         let same_name = !own.text.is_empty() || (own.artist == other.artist && own.title == other.title);
         own.text == other.text && same_name && !other_recording && !other_play
+    }
+
+    fn is_identified(&self) -> bool {
+        self.id.is_some()
     }
 
     fn absorb(&mut self, later: &Self) {
@@ -170,6 +178,12 @@ fn has_restarted<T>(part: &Entry<T>, entry: &Entry<T>) -> bool {
     part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms)
 }
 
+/// Whether the part is the next pass of a fallback's file. A file that resumes in its middle has no id.
+fn is_next_pass<T: Subject>(part: &Entry<T>, entry: &Entry<T>) -> bool {
+    let follows = part.airing.is_fallback && entry.airing.is_fallback && part.start_ms >= entry.end_ms - MAX_SKEW_MS;
+    follows && part.subject.is_identified() && !entry.subject.is_identified()
+}
+
 /// Whether a part continues the entry at `index`, which is one of the `recent` ones.
 fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, part: &Entry<T>) -> bool {
     let entry = &entries[index].entry;
@@ -181,7 +195,9 @@ fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, 
                 (at > index || (other.is_resumed && other.entry.end_ms > entry.end_ms)) && other.separates(part)
             })
     };
-    entry.subject.is_same(&part.subject) && (gap_ms < 0 || (gap_ms <= MAX_GAP_MS && !is_separated()))
+    entry.subject.is_same(&part.subject)
+        && !is_next_pass(part, entry)
+        && (gap_ms < 0 || (gap_ms <= MAX_GAP_MS && !is_separated()))
 }
 
 /// Whether a source begins a new session with a title that it had already replaced, or had before a long gap.

@@ -237,3 +237,38 @@ fn days_without_records_are_an_item() {
     let periods = Vec::from_iter(items(&node, T0 + 5 * DAY).iter().map(|it| (it.start_ms - T0, it.end_ms - T0)));
     assert_eq!(periods, [(0, HOUR), (HOUR, 4 * DAY), (4 * DAY, 4 * DAY + HOUR)]);
 }
+
+#[test]
+fn range_that_begins_or_ends_within_days_without_records_is_covered() {
+    let sessions = [T0, T0 + 9 * DAY].map(|start_ms| session("source", "", start_ms, HOUR));
+    let node = Node::with(sessions.into_iter().chain([note("deleted", "", T0 + HOUR, 1)]));
+    for (from_ms, until_ms) in [(0, 4 * DAY), (3 * DAY, 3 * DAY + HOUR), (3 * DAY, 6 * DAY), (3 * DAY, 9 * DAY + HOUR)]
+    {
+        let (selection, mut end_ms) =
+            (Selection { mount: Some("/a".into()), ..range(T0 + from_ms, T0 + until_ms) }, T0 + from_ms);
+        let follow = |item: PlayRow, _: &str| {
+            assert_eq!(std::mem::replace(&mut end_ms, item.end_ms), item.start_ms);
+            assert!(item.length_ms == HOUR && item.kind == ItemKind::Untitled || item.cause == "the mount was deleted");
+            Ok(())
+        };
+        node.reader.items(&selection, true, follow).unwrap();
+        assert_eq!(end_ms, T0 + until_ms);
+    }
+}
+
+#[test]
+fn pass_of_a_file_that_follows_a_resumed_one_is_a_play_of_its_own() {
+    let resumed = record(T0, 5 * SECOND, Detail::Play(track(&["Ann", "1"])));
+    let node = Node::with([session("fallback", "file:loop", T0, 13 * SECOND), resumed, song(1, at(5), 8 * SECOND)]);
+    assert_eq!(outline(&node), ["song 0+5 0", "song 5+8 0"]);
+}
+
+#[test]
+fn gap_of_a_moment_is_no_outage() {
+    let node = Node::with([
+        session("dj", "", T0, MINUTE),
+        note("outage", "gone", at(58), 4 * SECOND),
+        session("playout", "", at(60) + 200, MINUTE),
+    ]);
+    assert_eq!(outline(&node), ["untitled 0+60 0", "untitled 60+60 0"]);
+}
