@@ -58,16 +58,16 @@ fn hiss_is_dated_in_every_format_and_a_quiet_tone_ends_it() {
     if !autoradio_skip::require_program("ffmpeg") {
         return;
     }
-    let signal = "aevalsrc='sin(2765*t)*(lt(t,1)/4+gt(t,7)/100)+(random(0)-0.5)/1000':s=48000:d=9";
+    let signal = "aevalsrc='sin(2765*t)*(lt(t,1)/4+gt(t,10)/100)+(random(0)-0.5)/1000':s=48000:d=12";
     for (content_type, options) in FORMATS {
         let picture = if content_type == "video/mp2t" { PICTURE } else { "" };
         let cuts = frames(content_type, &ffmpeg(&["-f", "lavfi", "-i", signal], &format!("{picture} {options}")));
         for limit in [LIMIT, Duration::from_secs(2)] {
             let readings = watch(content_type, &cuts, limit);
-            let (time_s, silent_s) = *readings.iter().rfind(|(time_s, _)| *time_s < 6.9).unwrap();
+            let (time_s, silent_s) = *readings.iter().rfind(|(time_s, _)| *time_s < 9.9).unwrap();
             assert!((time_s - silent_s - 1.0).abs() < 0.6, "{options}: {silent_s} s of silence after {time_s} s");
             assert!(
-                readings.iter().all(|(time_s, silent_s)| *time_s < 8.1 || *silent_s == 0.0),
+                readings.iter().all(|(time_s, silent_s)| *time_s < 11.1 || *silent_s == 0.0),
                 "{options}: {readings:?}"
             );
         }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::decoder::Decoder;
 use crate::{AudioCodec, Container, Cut, Frame, FrameKind, Position, Track, demux::Demuxer, video};
 
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(3);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(6);
 /// The delay of a sample that follows a silent one.
 const RESAMPLE_DELAY: Duration = Duration::from_millis(400);
 /// A packet is right once the decoder has had this many before it.
