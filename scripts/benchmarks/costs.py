@@ -8,13 +8,13 @@ After changing a cost, run `scripts/bench sizing --write`.
 # A node that is the only member needs less CPU time, because its Raft timers stop.
 IDLE_CPU_PERCENT = 0.85
 # Printed by `scripts/bench single`.
-IDLE_MEMORY_MB = 62
+IDLE_MEMORY_MB = 66
 
 # Printed by `scripts/bench mounts`, below its table.
 # A stream is a mount that a node receives, or a copy that it sends to another node.
 STREAM_CPU_PERCENT = 0.0293
 # What a mount of 128 kbit/s takes on each node that holds it.
-MOUNT_MEMORY_MB = 0.528
+MOUNT_MEMORY_MB = 0.665
 
 # Printed by `scripts/bench growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
