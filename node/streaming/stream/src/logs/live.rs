@@ -39,6 +39,7 @@ pub use feeds::{
     cursor::{ChunkFeedId, Cursor, Next},
     listening::ListenerHandle,
 };
+pub(crate) use last_silence::SoundReading;
 pub use playout::Playout;
 use playout::buffer_of;
 pub(crate) use source_slot::TITLE_LEAD_MAX;

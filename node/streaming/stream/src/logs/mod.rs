@@ -28,7 +28,7 @@ pub use isolation::Isolation;
 pub use latency::LatencyProfile;
 pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};
 pub use live::{ChunkFeedId, CopyStatus, Cursor, Delivery, Feeds, Next, Playout, Subscriber, WaitingSource};
-pub(crate) use live::{Floor, TITLE_LEAD_MAX};
+pub(crate) use live::{Floor, SoundReading, TITLE_LEAD_MAX};
 pub use live::{ListenerHandle, LiveMount, SourceControl, SourceHandle, SourceSlot, SourceState};
 pub use registry::MountLogs;
 pub use replication_state::ReplicationState;

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::silence_meter::SilenceMeter;
-use crate::{Context, Metrics};
+use crate::{Context, Metrics, logs::SoundReading};
 
 /// The minimum time without data before a source counts as frozen. Some encoders pause almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
@@ -45,6 +45,8 @@ pub(super) struct SourceHealth {
     meter: Option<SilenceMeter>,
     /// The latest silence measurement. It is kept when the meter that produced it is replaced.
     reading: Result<Duration, String>,
+    /// If the last frames have ended a silence: the length of their sound.
+    new_sound: Option<Duration>,
     next_start: Instant,
     backoff: Backoff,
     fault: Option<(Fault, Problem)>,
@@ -61,6 +63,7 @@ impl SourceHealth {
             header: None,
             meter: None,
             reading: Ok(Duration::ZERO),
+            new_sound: None,
             next_start: Instant::now(),
             backoff: Backoff::new(RESTART_BACKOFF.0, RESTART_BACKOFF.1),
             fault: None,
@@ -78,9 +81,13 @@ impl SourceHealth {
         matches!(self.fault, Some((Fault::Silent | Fault::Frozen, _)))
     }
 
-    /// The length of that silence, for a source that has sent nothing for `idle`.
-    pub(super) fn silence(&self, idle: Duration) -> Option<Duration> {
-        self.is_silent().then(|| self.reading.as_ref().map_or(idle, |silent| *silent + idle))
+    /// The state of a source that has sent nothing for `idle`.
+    pub(super) fn reading(&self, idle: Duration) -> SoundReading {
+        if self.is_silent() {
+            SoundReading::Silent(self.reading.as_ref().map_or(idle, |silent| *silent + idle))
+        } else {
+            SoundReading::Audible(self.new_sound.unwrap_or_default())
+        }
     }
 
     /// Whether other audio must replace the source because of its silence.
@@ -107,7 +114,7 @@ impl SourceHealth {
         for cut in cuts {
             // Detection may be turned on later, and then needs the header.
             if after_ms.is_some() || cut.kind == FrameKind::Header {
-                self.watch.push(container, cut, Duration::from_millis(after_ms.unwrap_or(0).into()));
+                self.watch(container, cut, Duration::from_millis(after_ms.unwrap_or(0).into()));
             }
             if cut.kind == FrameKind::Header {
                 // Some ffmpeg versions stop decoding at a new Ogg chain, so each chain gets a new decoder.
@@ -131,6 +138,17 @@ impl SourceHealth {
         }
     }
 
+    fn watch(&mut self, container: Container, cut: &Cut, limit: Duration) {
+        let (was_silent, length) = (self.watch.silence().is_some(), Duration::from_micros(cut.duration_us.into()));
+        self.watch.push(container, cut, limit);
+        self.new_sound = match self.watch.silence() {
+            Some(_) => None,
+            // The sound began somewhere in this frame, which in Ogg can last for a second.
+            None if was_silent => Some(length / 2),
+            None => self.new_sound.map(|sound| sound + length),
+        };
+    }
+
     fn fail(&mut self, why: String) {
         (self.meter, self.reading, self.next_start) = (None, Err(why), Instant::now() + self.backoff.next_delay());
     }
@@ -138,6 +156,7 @@ impl SourceHealth {
     /// Updates the fault of a source that has sent nothing for `idle`. A DJ who is early for their slot may be silent.
     pub(super) fn check(&mut self, catalog: &Catalog, idle: Duration, is_early: bool) {
         self.rule = catalog.mounts.get(&self.mount).and_then(|mount| mount.silence_rule());
+        self.new_sound = self.new_sound.filter(|_| matches!(self.fault, Some((Fault::Silent, _))));
         if !self.needs_ffmpeg() {
             self.meter = None;
             self.reading = Ok(self.watch.silence().unwrap_or_default());

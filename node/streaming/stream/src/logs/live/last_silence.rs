@@ -7,6 +7,13 @@ use autoradio_placement::{deadline::millis, reports::silence::Silence};
 /// How long after each of its ends a silence is in the load reports. A few lost reports then do not matter.
 const REPORTED_FOR: Duration = Duration::from_secs(10);
 
+/// Whether a source's newest audio counts as silent, with the length of the silence or of the sound that has ended it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SoundReading {
+    Silent(Duration),
+    Audible(Duration),
+}
+
 /// Times without a unit in their name are on the mount's clock.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LastSilence {

@@ -19,7 +19,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::Mutex;
 
-use super::{AwakeClock, LiveMount, UNPOISONED, last_silence::LastSilence};
+use super::{
+    AwakeClock, LiveMount, UNPOISONED,
+    last_silence::{LastSilence, SoundReading},
+};
 
 /// How long before a source connects its first title may arrive. Encoders send it while they connect, and automation
 /// software sends it even earlier.
@@ -136,9 +139,9 @@ impl SourceSlot {
         last?.report(self.clock.total())
     }
 
-    fn end_silence(&self) {
+    fn end_silence(&self, ago: Duration) {
         if let Some(last) = &mut *self.last_silence.lock().expect(UNPOISONED) {
-            last.end(self.clock.total());
+            last.end(self.clock.total().saturating_sub(ago));
         }
     }
 
@@ -306,19 +309,19 @@ impl SourceHandle {
         self.change(|s| s.last_byte = now);
     }
 
-    /// Records the length of a silence that has reached the mount's `--silence-after`. Its newest audio is on air at the
+    /// Records whether the audio has been silent for the mount's `--silence-after`. The newest audio is on air at the
     /// cluster time `now_ms`.
-    pub fn set_silence(&self, length: Option<Duration>, is_dead_air: bool, now_ms: u64) {
+    pub(crate) fn set_silence(&self, reading: SoundReading, is_dead_air: bool, now_ms: u64) {
         let slot = &self.live.slot;
         self.change(|source| {
             source.is_dead_air = is_dead_air;
-            match (std::mem::replace(&mut source.is_silent, length.is_some()), length) {
-                (false, Some(length)) => {
+            match (std::mem::replace(&mut source.is_silent, matches!(reading, SoundReading::Silent(_))), reading) {
+                (false, SoundReading::Silent(length)) => {
                     let on_air = length.min(slot.clock.now().saturating_sub(source.acquired));
                     let silence = LastSilence::new(on_air, now_ms, slot.clock.total());
                     *slot.last_silence.lock().expect(UNPOISONED) = Some(silence);
                 }
-                (true, None) => slot.end_silence(),
+                (true, SoundReading::Audible(length)) => slot.end_silence(length),
                 _ => {}
             }
         });
@@ -338,7 +341,7 @@ impl SourceHandle {
 impl Drop for SourceHandle {
     fn drop(&mut self) {
         self.set_file(String::new());
-        self.live.slot.end_silence();
+        self.live.slot.end_silence(Duration::ZERO);
         let _former = self.live.slot.source.lock().expect(UNPOISONED).take();
         self.live.slot.changed.send_replace(());
     }

@@ -86,6 +86,7 @@ impl Pump {
                 Some(Some(ended)) => return ended,
                 Some(None) => {}
             }
+            self.report_silence();
             let is_playing = self.output.is_playing();
             self.is_playing.send_if_modified(|known| std::mem::replace(known, is_playing) != is_playing);
         }
@@ -173,21 +174,26 @@ impl Pump {
 
     /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
     fn apply_settings(&mut self, catalog: &Catalog) {
-        let (idle, now_ms) = (self.intake.idle(self.now()), self.ctx().clock.now_ms());
-        self.health.check(catalog, idle, self.schedule.is_early());
-        // The audio is measured when it arrives, and a relay of HLS has seconds of it queued.
-        let airs_ms = now_ms.saturating_add_signed(self.output.regulator().queued_us() / 1_000);
-        if let Some(writer) = self.output.writer() {
-            writer.handle().set_silence(self.health.silence(idle), self.health.is_dead_air(), airs_ms);
-        }
+        self.health.check(catalog, self.intake.idle(self.now()), self.schedule.is_early());
         let is_silent = self.awaited_sound().is_some_and(|silence| silence >= OPENING_SILENCE_MAX);
         if let Some(standby) = &mut self.standby {
             standby.set_silent(is_silent);
         }
+        let now_ms = self.ctx().clock.now_ms();
         let mount = catalog.mounts.get(self.live.name()).filter(|_| self.origin.rules().stays_connected);
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
             (self.origin.priority, self.control.priority) = (priority, priority);
             self.output.raise_priority(priority);
+        }
+    }
+
+    /// Call it after the due frames have been played. Audio is measured when it arrives, so the rest of the queue,
+    /// which lasts for seconds in a relay of HLS, delays the silence on air.
+    fn report_silence(&mut self) {
+        let airs_ms = self.ctx().clock.now_ms().saturating_add_signed(self.output.regulator().queued_us() / 1_000);
+        if let Some(writer) = self.output.writer() {
+            let reading = self.health.reading(self.intake.idle(self.now()));
+            writer.handle().set_silence(reading, self.health.is_dead_air(), airs_ms);
         }
     }
 
