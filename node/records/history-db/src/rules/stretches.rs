@@ -11,6 +11,8 @@ use crate::{
 const HAND_OVER_MS_MAX: i64 = 2_000;
 /// A shorter gap is within the error with which two nodes date the same frames.
 const GAP_MS_MIN: i64 = 500;
+/// The time in which playlists or a standby source follow a silent source that has left the air.
+const TAKEOVER_MS_MAX: i64 = 1_000;
 /// A mount's playlists, relay or transcoder may need this long to start, which is no outage.
 pub(crate) const START_UP_MS: i64 = 10_000;
 /// Witnesses notice a loss of audio within this time after the last record of its source.
@@ -194,6 +196,16 @@ fn settle_gaps(stretches: Vec<Stretch>) -> Vec<Stretch> {
             && all.last().is_some_and(|last| last.on_air.has_audio());
         if let Some(next) = rest.peek_mut().filter(|next| is_late_note && next.on_air.is_outage()) {
             next.period.start = stretch.period.start;
+            continue;
+        }
+        // A silent source's session lasts until its replacement starts, a moment after the silence has ended.
+        let is_replaced = rest.peek().is_some_and(|next| next.on_air.has_audio() && !has_same_audio(&stretch, next));
+        if is_live(stretch.on_air)
+            && is_replaced
+            && length_ms(&stretch) <= TAKEOVER_MS_MAX
+            && let Some(last) = all.last_mut().filter(|last| last.on_air == OnAir::Silence)
+        {
+            last.period.end = stretch.period.end;
             continue;
         }
         if is_unexplained(&stretch) {

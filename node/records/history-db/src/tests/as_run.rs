@@ -272,3 +272,14 @@ fn gap_of_a_moment_is_no_outage() {
     ]);
     assert_eq!(outline(&node), ["untitled 0+60 0", "untitled 60+60 0"]);
 }
+
+#[test]
+fn silence_lasts_until_the_playlists_start() {
+    let node = Node::with([
+        session("source", "", T0, 40_200),
+        play("One", T0, 40_200),
+        note("silent-source", "silent", at(10), 30 * SECOND),
+        session("playout", "", T0 + 40_200, MINUTE),
+    ]);
+    assert_eq!(outline(&node), ["song 0+10 0", "silence 10+30 0 silent", "untitled 40+60 0"]);
+}
