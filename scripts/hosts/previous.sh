@@ -5,7 +5,10 @@ readonly LIST_TITLES='radioctl -o csv history /kept.mp3 | grep -oE "Before-.|Dur
 readonly COUNT_SESSIONS='radioctl -o json stats --mount /kept.mp3 --by mount | grep -m 1 -oP "\"sessions\": *\K[0-9]+"'
 # One line for each stored value, and for the length of each list. A later version may add fields and settings. It also
 # measures the tracks' silences again, and with them their lengths. previous_check_defaults has the changed defaults.
-readonly FLATTEN='del(.. | objects | .answered_by, .feed_problems, .convert_sources, .expire_s)
+# The as-run log takes the jingles' time out of the songs, so previous_verdict.py compares their times with the audio.
+readonly FLATTEN='del(.. | objects | .answered_by, .etag, .feed_problems, .convert_sources, .expire_s)
+    | del(.episode[]?.episodes[] | select(.show_name == "Live") | .expires_ms, .kept_until_ms)
+    | del(.plays[]?.plays[] | .start, .start_ms, .length_s)
     | del((.library, .playlist) | .. | objects | .length_ms, .leading_silence_ms, .trailing_silence_ms)
     | if .mounts then .mounts[].mounts[] |= {name, username, settings} else . end
     | if .settings then .settings |= INDEX(.[].settings[]; .name) | .settings[] |= .value else . end
@@ -241,6 +244,7 @@ previous_check_defaults() {
     step "the other new defaults are in force"
     run 1 'radioctl -o json show-mount /live.mp3' '"convert_sources": true'
     run 1 'radioctl -o json show list /live.mp3 | grep -c "\"expire_s\": null"' '^2$'
+    run 1 'radioctl -o json episode list | grep -c "\"expires_ms\": [1-9]"' '^1$'
     run 1 'etcdctl get autoradio/jobs/history/secret --print-value-only | wc -c' '^0$'
     run 1 'radioctl history /live.mp3 --all' 'insert'
     as_reader you 'while sleep 1; do ffmpeg -v error -re -f lavfi -i anullsrc -content_type audio/mpeg -f mp3 icecast://source:PASSWORD@host3/kept.mp3; done'
