@@ -40,7 +40,8 @@ part_previous() {
     long_run 1 'radioctl backup --to /mnt/share/before'
     previous_records 1 >"$evidence/before"
 
-    run 1 'radioctl -o json show-mount /live.mp3' '"origin": "host([1-3])'
+    # etcd's steps name the first node node1.
+    run 1 'radioctl -o json show-mount /live.mp3' '"origin": "[a-z]+([1-3])'
     origin=${BASH_REMATCH[1]}
     step "host$origin, which plays the music, is upgraded and goes back"
     previous_install "$new" 'apt-get update && apt-get upgrade' "$origin"
