@@ -5,7 +5,7 @@ readonly LIST_TITLES='radioctl -o csv history /kept.mp3 | grep -oE "Before-.|Dur
 readonly COUNT_SESSIONS='radioctl -o json stats --mount /kept.mp3 --by mount | grep -m 1 -oP "\"sessions\": *\K[0-9]+"'
 # One line for each stored value, and for the length of each list. A later version may add fields and settings. It also
 # measures the tracks' silences again, and with them their lengths. previous_check_defaults has the changed defaults.
-# The as-run log takes the jingles' time out of the songs, so previous_verdict.py compares their times with the audio.
+# The as-run log takes the jingles' time out of the songs, so their starts and lengths are left out.
 readonly FLATTEN='del(.. | objects | .answered_by, .etag, .feed_problems, .convert_sources, .expire_s)
     | del(.episode[]?.episodes[] | select(.show_name == "Live") | .expires_ms, .kept_until_ms)
     | del(.plays[]?.plays[] | .start, .start_ms, .length_s)
